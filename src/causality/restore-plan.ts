@@ -9,6 +9,9 @@
  * - A tombstone in the cluster that is later than the saved value wins, although it has never seen that value.
  * - An absent key may have been deleted and garbage-collected. The plan says so (`mayBeCollected`), and the caller
  *   compares the time of the saved value with the floors of the bucket.
+ *
+ * The first case supersedes only restored or imported values. Those that clients wrote become siblings, or merge if
+ * they are CRDTs. Nothing is superseded in a linked bucket.
  */
 import { type Actor, parseActor } from "./actor.ts";
 import { distinctValues, isDead } from "./distinct.ts";

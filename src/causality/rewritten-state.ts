@@ -1,6 +1,10 @@
 /**
  * Writes saved values under new versions. Each function takes an actor that no state has yet, so its versions cannot
  * collide with those of a replica, and any node may create them.
+ *
+ * `--overwrite` and `--undelete` write such versions, which preserve siblings and CRDTs. Deleted and expired siblings
+ * are rewritten too, in order, because Redis clients read the newest sibling and would otherwise see an older value
+ * return.
  */
 import type { Actor } from "./actor.ts";
 import { boundEntries } from "./bound-entries.ts";

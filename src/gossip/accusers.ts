@@ -1,6 +1,9 @@
 /**
  * Decides whether this node believes that the cluster has declared it down. A faulty node declares all others down, so
  * one verdict is not enough while another host could confirm it (healthy majority).
+ *
+ * With three or more hosts, the nodes of one host count as one member, because they share a firewall and would confirm
+ * each other.
  */
 import type { NodeId } from "./member.ts";
 import type { MemberTable } from "./member-table.ts";

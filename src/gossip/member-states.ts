@@ -11,6 +11,9 @@
  *
  * An opinion about a different incarnation is either outdated or about a state that is not known here yet, and changes
  * nothing.
+ *
+ * If a suspect's last member record says that it serves, only a new record clears the suspicion, and a call does not. A
+ * node that can call but cannot send datagrams would stay a cache primary after it has stopped serving.
  */
 import type { Doubt, Effects } from "./effects.ts";
 import { Accusers } from "./accusers.ts";

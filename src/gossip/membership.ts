@@ -13,6 +13,10 @@
  *
  * Das, Gupta, Motivala: "SWIM"; Dadgar, Phillips, Currey: "Lifeguard"; Hayashibara et al.: "The phi accrual failure
  * detector".
+ *
+ * A gossip reply goes to the source of the datagram, and so does a repeated probe. With a cluster key, only an
+ * authentic datagram that is no replay gets a reply. A node with a stale name would hear no ack, and declare all
+ * members down.
  */
 import { assert } from "../base/assert.ts";
 import type { Prng } from "../base/prng.ts";

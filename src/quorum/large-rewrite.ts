@@ -6,6 +6,8 @@
  * So a command that has not waited runs only if its value is small. Otherwise its coordinator reports the size.
  *
  * Invariant: a command that is turned back has changed nothing, so it may run again.
+ *
+ * The size comes from the local replica, and needs no read of a blob.
  */
 import { HutchError } from "../base/errors.ts";
 import type { WriteRequest } from "./operation.ts";

@@ -3,6 +3,12 @@
  * A rewrite waits here before its timeout begins, and holds nothing in the cluster meanwhile.
  *
  * A caller that has to wait gives back its slots of admission control, so that it keeps no other request out.
+ *
+ * Small values, a plain `SET`, `INCR` and `DECR` do not wait. Redis clients take turns, and a bucket with nothing in
+ * flight need not wait for the others. When a Redis client leaves, all its waiting commands begin at once.
+ *
+ * A waiting caller's other commands may wait behind it, so their slots go back too. Above a limit on the waiters it
+ * keeps all slots, so that admission control holds back further ones.
  */
 import {
   type Claim,

@@ -5,6 +5,8 @@
  * Invariant: names are kept under the cursor that precedes them, and only that cursor gets them. So
  * they were listed after their scan began, and lack no key that exists throughout it. They can be
  * dropped at any time, because the cursor's key suffices to list them again.
+ *
+ * Each page checks the caller's token, and gets the names only for the same bucket and prefix.
  */
 import type { Clock } from "../ports/clock.ts";
 import { cacheShareBytes } from "../ports/memory-shares.ts";

@@ -19,6 +19,12 @@
  * (`removed`) is not waited for. Nor is an absent node (`absences.ts`), up to the version that passed over it.
  *
  * Instances are immutable.
+ *
+ * - If reads move to a layout with a removed member, the older layouts stay active until the handover to the newest.
+ *   Their replicas may have the last copy of a key, and push only while they are replicas.
+ * - When changes overlap, a node that has skipped a layout reports its handover after the nodes that stand at that
+ *   layout. Reads follow the least report, and would move to replicas without its data. The others may skip the layout
+ *   of a member that is passed over, so its report of that layout does not count, even if a removal ends its excuse.
  */
 import { assert } from "../base/assert.ts";
 import type { Layout } from "./layout.ts";

@@ -7,6 +7,9 @@
  *   memtables waiting for a flush  -> wait for the flush, at most `WAITING_WRITERS_MAX` at a time, then overloaded
  *   a flush, and the next blob full -> chunks wait for the flush in the same way; other writes go on
  *   level 0 at its slowdown        -> wait 1 to 10 ms, longer as it fills
+ *
+ * A memtable is flushed when large values take half of it. Only the coordinator's chunks wait for that flush, so a slow
+ * replica can still fill all its memtables.
  */
 import { HutchError } from "../base/errors.ts";
 import { FROZEN_MEMTABLES_MAX } from "./options.ts";

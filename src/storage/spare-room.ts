@@ -4,6 +4,8 @@
  * read. It is recreated when the disk has space.
  *
  * A log segment that the manifest cannot list uses it too. Flush and compaction use the reserve (`space-guard.ts`).
+ *
+ * SPARE has 1 MiB, and exists only if the reserve is at least 16 MiB.
  */
 import { Prng } from "../base/prng.ts";
 import { type Disk, DiskError } from "../ports/disk.ts";

@@ -8,6 +8,8 @@
  *   frozen, for its flush and the segment lives until the flushed table is in the manifest.
  * - A segment that follows one with many large values has a blob. Large values are then written only there, and the
  *   log and the memtable get references (docs/decisions/storage.md#blobs).
+ *
+ * A memtable is full at a random 75 to 100 % of its size, or all replicas would flush at once.
  */
 import { HutchError, messageOf } from "../base/errors.ts";
 import { hashKey } from "../kernels/kernels.ts";

@@ -6,6 +6,11 @@
  * - A claim is granted or refused exactly once.
  * - No claim is granted after its deadline or its abort, even if its timer is late.
  * - The claims of a lane are granted in their order of arrival, and lanes get equal weight (`fair-queue.ts`).
+ *
+ * Tokens get equal shares, and so do the lanes of a token. The table of routes declares what a route costs. The steps
+ * of running imports and exports, and large Redis replies, wait here too, through `FairSlots`. The plain `Semaphore`
+ * has no deadline. It bounds background jobs, the steps of watches, and the keys that one batch or import has in
+ * flight. Memory for bodies and places for long responses are refused without a queue.
  */
 import { assert } from "../assert.ts";
 import { FairQueue, type Lane } from "./fair-queue.ts";

@@ -14,6 +14,9 @@
  *
  * Invariant: the items of a stage run in the order in which they were added. An item for a later stage runs in the
  * same callback, and any other in the next turn.
+ *
+ * Before the stages run, the loop polls its sockets again, at most eight times and for 4 ms, so more work shares the
+ * sync.
  */
 
 const ORDER = ["reply", "receive", "route", "decide", "read", "flush"] as const;

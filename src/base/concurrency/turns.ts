@@ -6,6 +6,8 @@
  *
  * Waiting tasks are served round-robin by token and bucket, and an idle node runs slice after slice. The callers bound
  * the number of tasks.
+ *
+ * A slice lasts 1 ms. On a busy node it grows to a quarter of the other work, up to 8 ms, so long work does not starve.
  */
 import { FairQueue, type Lane } from "./fair-queue.ts";
 

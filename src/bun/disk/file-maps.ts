@@ -7,6 +7,9 @@
  *
  * Until then the file also keeps its disk space, and the next full collection may be many minutes
  * away. So one is forced when that space matters, beside the free space or beside the store.
+ *
+ * Deleted tables may hold 256 MiB or a quarter of the live tables, whichever is more, but at most 1/32 of the free disk
+ * space.
  */
 import * as fs from "node:fs";
 import { attempt } from "../../base/errors.ts";

@@ -10,6 +10,10 @@
  *   full    when the node is idle, so that it gives back its last load's memory and the disk space of deleted tables
  *
  * All rules but the third replace the runtime's timer, and apply only where that is off (`runtime-settings.ts`).
+ *
+ * Cached blocks and the recent changes for watchers lie in slabs that are allocated once, and a flushed memtable
+ * becomes the next one. In a shortage the node gives up both. A worker collects its own garbage, after every 4 MiB that
+ * it compresses or decompresses and after each job. A full collection also runs near `memory-limit`.
  */
 import { edenGC } from "bun:jsc";
 import { Histogram } from "../../base/telemetry/metrics.ts";

@@ -3,6 +3,8 @@
  *
  * Invariant: after a check, that memory is at most a quarter, or the given minimum, above its lowest value since the
  * last full collection. Live data that grows costs one collection for each quarter.
+ *
+ * The minimum is 64 MiB for a node, and 16 MiB for `import`, `export` and the `snapshot` commands that copy data.
  */
 import { collectFully } from "./full-collection.ts";
 import { unmappedBytes } from "./unmapped-bytes.ts";

@@ -7,6 +7,9 @@
  * turn it is. Flow control bounds the bytes that arrive early on the other streams.
  *
  * Both constants are part of the protocol. Other values need another `STRIPES_VERSION`.
+ *
+ * A failed stream ends the link. Responses and links with TLS need no stripes. On Bun 1.4.5 a node uses none, because
+ * one blocked stream holds back the others.
  */
 import { assert } from "../../base/assert.ts";
 import type { StreamLink } from "./transport-link.ts";

@@ -2,6 +2,12 @@
  * Links between nodes over HTTP/2, and datagrams on the same port number (docs/decisions/interfaces.md#peer-links).
  *
  *   const { transport, datagrams } = await bindPeerPorts({ hostname: "127.0.0.1", port: 7947, logger });
+ *
+ * A link is one `POST /hutch/peer/1` on its own connection. The connecting node sends its handshake in a header, so a
+ * rejection is an HTTP status. `Bun.serve` sends no headers before the first byte, so the handshake of the server is a
+ * message. A paused peer does not close its link, so callers have deadlines.
+ *
+ * In Bun 1.4.5, a `node:http2` session stalls if its window exceeds `initialWindowSize`, so both are 16 MiB.
  */
 import { networkInterfaces } from "node:os";
 import { assert } from "../../base/assert.ts";

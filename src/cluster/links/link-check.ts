@@ -14,6 +14,10 @@
  *
  * A key that the other cluster refuses does not block other keys. It is offered again at every check, and the cursor of
  * the full check stays before it, so that the node finds it again after a restart.
+ *
+ * The frequent check runs every `link-check`, and every 60th is a full one. The initial copy, and an audit every 14 to
+ * 18 days, cover the whole bucket. The cursor never passes the sequence that was on disk, because a full disk rolls
+ * later ones back, and they are reused.
  */
 import { EMPTY_BYTES, hex } from "../../base/bytes.ts";
 import { DecodeError } from "../../base/encoding/byte-reader.ts";

@@ -9,6 +9,8 @@
  *   touches  do all your nodes merge touches?                 a release before 0.5.0 responds with HTTP 400
  *
  * Keys are sent without their partition, because the other cluster may have a different number of partitions.
+ *
+ * One route serves them all, so that a token can be restricted to buckets.
  */
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import {

@@ -11,6 +11,10 @@
  *   owners-word.ts    asks the local replicas on behalf of the other cluster's check
  *
  * States are sent whole and merged, and never get a new version. Merging a known state writes nothing, so loops end.
+ *
+ * - A state from a link is never quarantined, because collected tombstones of other buckets would hide valid writes
+ *   after a long network partition. It gets no hints, which would outlive the limit for messages.
+ * - If a link fails during a write at `EACH_QUORUM`, the outcome is unknown, because the write is replicated later.
  */
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { hex } from "../../base/bytes.ts";

@@ -3,6 +3,13 @@
  *
  * Invariant: the unanswered compressed records of a link have at most `PLAIN_BYTES_MAX` when they are decompressed.
  * Further ones are sent plain, so the queues and the flow control of the link bound them. A batch with more is refused.
+ *
+ * No record is compressed only for a link. So a record travels plain if it does not shrink by an eighth, exceeds 2 MiB,
+ * belongs to a hot key, or is not part of a stream of large values. So do forwarded and relayed requests, imports,
+ * chunks and repairs.
+ *
+ * The bound is needed because 2 MiB of zeros shrink to 100 bytes. The receiver checks each announced size, and the sum
+ * of a batch, before it decompresses. Timeouts go by the plain size.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { DecodeError, readU32 } from "../../base/encoding/byte-reader.ts";

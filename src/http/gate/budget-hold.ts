@@ -3,6 +3,8 @@
  *
  * Invariant: a call holds nothing while it waits for its client. It takes its part again without waiting when the body
  * has arrived, so the calls behind it pay for the excess.
+ *
+ * Reading the body before the wait would buffer requests that the handler refuses by their headers.
  */
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { BodyObserver } from "../request/request-context.ts";

@@ -8,6 +8,10 @@
  *   shorter                                            it rises; when half of it is unused it is `OPEN_LIMIT` again
  *
  * A node with few operations in flight measures nothing.
+ *
+ * A slow disk or link needs many operations in flight, hence the higher minimum. An operation counts for at most two
+ * seconds, so slow uploads cannot keep all slots. The limit is judged by the peak of operations in flight, because the
+ * operations of a turn end together.
  */
 import type { Clock } from "../../ports/clock.ts";
 

@@ -15,6 +15,9 @@
  *
  * Bounded by `ENTRIES_MAX` and `BYTES_MAX`; unused entries are evicted first. A full cache admits
  * one in `ADMISSION_INTERVAL` of the repeated responses.
+ *
+ * A change of bucket properties moves all stamps. A response is not cached if it belongs to a session, or if its value
+ * is not durable yet, may expire or has siblings. A stopping node reuses none.
  */
 import { REFRESH_SHARE } from "../../base/collections/recent-reads.ts";
 import { SecondChanceCache } from "../../base/collections/second-chance.ts";

@@ -4,6 +4,9 @@
  *
  * Invariant: each item passes through the application like a request of its own, so it has the same validation,
  * authorization, rate limit, admission control and response. A batch that is refused as a whole has run no item.
+ *
+ * A finished item is held for at most 5 ms, so a slow item holds up no other. Each item has its own idempotency key and
+ * timeout.
  */
 import { z } from "zod";
 import {

@@ -6,6 +6,11 @@
  *
  * Invariant: the holder of the turn never waits for another transaction, so every wait ends. Each waiter is an
  * unanswered request, so the limits on those bound their number.
+ *
+ * The turn ends when the replies are sent, or a second after the last command if the client reads slowly. The size of a
+ * reply is known only afterwards, so a reply without room is dropped, and its read is repeated in the turn. Writes such
+ * as `GETDEL` cannot be repeated, so they run in groups of growing size, and the transaction waits between them. The
+ * wait does not count against the timeout.
  */
 import type { LeavingClient } from "../limits/paced-commands.ts";
 import { FairSlots } from "../../base/concurrency/fair-slots.ts";

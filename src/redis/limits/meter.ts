@@ -7,6 +7,12 @@
  * - Work beyond `USUAL_WORK_MAX` is done only after the memory guard has found room for all that it could allocate.
  * - A script allocates at most `UNCHECKED_SHARE` of the memory limit between two questions to the guard, and defers at
  *   most as much. Code that allocates later than it pays calls `expectMemoryFor` or `mayDefer` (`joined-text.ts`).
+ *
+ * - `redis-work-max` defaults to about two seconds, because existing programs run long scripts. After about 10 ms of
+ *   work, further calls wait for the next turn of the event loop.
+ * - A script stores nothing if it exceeds the meter, or does not catch a rejection that Redis would not make. Its
+ *   author could not have planned for these exits.
+ * - A single command may always make one pass over its value, or a bucket would accept values that no command can read.
  */
 import type { MemoryPressure } from "../../ports/memory.ts";
 import { CommandError } from "../reply.ts";

@@ -6,6 +6,11 @@
  * - the log writes a record only after the values that it refers to are synced (`log/write-ahead-log.ts`);
  * - the file is created with its segment, so its name is durable before the manifest lists either;
  * - a value that the memtable refers to is never overwritten or truncated, even if its batch is rolled back.
+ *
+ * A value still goes through the log if it exceeds 2 MiB, because its compression would block the event loop. It also
+ * does if the blob is full or cannot be created, with `table-version` 1, and with `fsync=os`, where no sync orders the
+ * value before its reference. So does a key's third version in one memtable, which spares a hot collection the
+ * compression of each update.
  */
 import type { DiskFile } from "../../ports/disk.ts";
 import { fileName } from "../file-names.ts";

@@ -9,6 +9,9 @@
  * A page cache check costs two system calls for each table that may have the key. So while the tables fit into memory
  * and there has been no recent miss, only a sample of the readers checks. A store starts by always checking, because
  * after a reboot even a small one is cold.
+ *
+ * The tables count as fitting into memory up to half of it. After a start, a cold piece of an index brings the 128 KiB
+ * around it, up to 40 % of the memory. Otherwise most lookups would cost two reads for a long time.
  */
 import type { StorePorts } from "../store-ports.ts";
 import type { ReadingJobs } from "../reading-jobs.ts";

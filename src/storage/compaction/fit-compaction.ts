@@ -9,6 +9,12 @@
  * Invariant: repeated picks end in merges of two tables, so free space for two tables lets the store shrink.
  *
  * A rewrite in place and the source of a merge are always small, see `LevelSizes.runBytes`.
+ *
+ * The bound on the size of a step also holds for reclaiming and `hutch maintain compact`. A merge of level 0 may
+ * rewrite eight times `level-base-bytes` in any case.
+ *
+ * A step is split until it needs at most half of the free space. That is pointless once node snapshots keep the old
+ * files and take half of the room, so the merge then waits until all of it fits.
  */
 import { type Levels, levelBytes } from "../levels/levels.ts";
 import { type Compaction, mergeInto } from "./compaction.ts";

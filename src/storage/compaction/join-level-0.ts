@@ -4,6 +4,8 @@
  *
  * Invariant: level 0 is ordered by the largest sequences of its tables, so a joined table has no sequence above an
  * entry that is still in a memtable. Only an ingested table can have one.
+ *
+ * A joined table has at most a tenth of the size of the merge that it avoids, or `table-bytes`.
  */
 import { sumsOf } from "../levels/level-sums.ts";
 import { type Levels, levelBytes } from "../levels/levels.ts";

@@ -11,6 +11,8 @@
  * has only the time that rule 2 leaves, so neither deletions nor inherited bytes can make level 0 wait.
  *
  * Read amplification is bounded by the level-0 stop plus one table a level.
+ *
+ * Tables that overlap nothing in the next level move there without being copied.
  */
 import { sumsOf, totalOf } from "../levels/level-sums.ts";
 import { LAST_LEVEL, LEVEL_COUNT, type Levels } from "../levels/levels.ts";

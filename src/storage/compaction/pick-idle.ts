@@ -4,6 +4,9 @@
  *   deletions    On a full disk, they are pushed down until they meet their values.
  *   tidying      Tables of an earlier format are rewritten. Neighbours that are far smaller than the tables of
  *                their level are joined, as each table takes a descriptor and a map.
+ *
+ * Tidying runs at no more than `scrub-bytes-per-second`. Levels that were too large at the start also wait until
+ * nothing else is due.
  */
 import { sumsOf } from "../levels/level-sums.ts";
 import { LAST_LEVEL, type Levels } from "../levels/levels.ts";

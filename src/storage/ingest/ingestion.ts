@@ -14,6 +14,9 @@
  *
  * An entry is therefore stored as if a batch had put it, or it is reported as left out or superseded and has
  * changed nothing. A crash leaves all of the table or nothing.
+ *
+ * A compaction that waits goes before any further table. A table is shipped again if over 65,536 writes reach its keys
+ * while it is checked.
  */
 import { assert } from "../../base/assert.ts";
 import { compareBytes } from "../../base/bytes.ts";

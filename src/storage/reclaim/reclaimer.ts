@@ -14,6 +14,15 @@
  *
  * No step takes a disk below its reserve, unless the disk already refuses puts. Node snapshots pause the steps once
  * they take half of the room (`DiskSnapshots.pausedFiles`).
+ *
+ * The rate of writes is that of the last 20 s. A blob gets cheaper to rewrite the longer it waits. A merge during a
+ * mass deletion would take its cores and have to be repeated, so deleted values wait while many of them are recent, for
+ * about 80 s under a steady deletion. A disk that already refuses puts uses the reserve, and reclaims much smaller
+ * amounts.
+ *
+ * Compaction joins blobs below a quarter of `table-bytes`. Even under writes, a blob is rewritten when half of it is
+ * garbage. Every SSTable may refer to it, so that waits until the garbage of such blobs reaches a tenth of the size of
+ * the SSTables. One step copies at most four times `table-bytes`, or one blob.
  */
 import type { Compaction } from "../compaction/compaction.ts";
 import type { Compactor, IdlePick } from "../compaction/compactor.ts";

@@ -4,6 +4,9 @@
  * Invariant: no block that the selection wants is skipped. Other blocks may be read too, and two kinds are on purpose,
  * so that one move of the scan has a bounded cost: the first block after the selection's upper key, and, where keys are
  * selected by tag, the first block of every 16th run.
+ *
+ * A skipped block may hold a newer version of a key. Selection by sequence or hash also selects that version, but
+ * selection by expiry does not.
  */
 import type { CacheProbe } from "../cold/cache-probe.ts";
 import type { Selection } from "./block-summary.ts";

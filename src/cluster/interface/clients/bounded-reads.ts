@@ -2,6 +2,9 @@
  * Reads with bounded staleness (`X-Max-Staleness`), for every kind of bucket. Any node serves them from its recent
  * results, so the replicas of a hot key see fewer than two reads for each node and period
  * (`base/collections/recent-reads.ts`).
+ *
+ * The cache of hot responses holds only plain ones, by URL. Without these results, conditional reads, absent keys and
+ * scoped tokens would reach the replicas again. A result is refreshed at three quarters of its bound.
  */
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import {

@@ -4,6 +4,11 @@
  *
  * A touch that finds another one of its key under way waits for it and reads again, so the simultaneous requests of one
  * page cost one write.
+ *
+ * - In an ordinary bucket, the first replica extends each live sibling and merges the record back. Repair and links
+ *   spread the changed bytes.
+ * - In a strong bucket, the leader commits the value again with its old ETag and fencing token.
+ * - A CRDT gets an empty update with a new dot, because a concurrent update may replace any existing part.
  */
 import { hex } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";

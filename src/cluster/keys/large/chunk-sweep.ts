@@ -5,6 +5,8 @@
  * the ticket records since when. If that still holds after `gc-delay`, and the horizon has passed the upload, the
  * chunks and the ticket are deleted. By then no write that refers to the upload can be in flight or in a hint, and its
  * last reader has ended. One unresponsive replica postpones this, because it may have the only copy of a version.
+ *
+ * A sweep runs at least hourly.
  */
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { equalBytes } from "../../../base/bytes.ts";

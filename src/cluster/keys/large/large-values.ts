@@ -2,6 +2,9 @@
  * Stores a value that is too large to hold in memory (`causality/large-value.ts`) in chunks, each on its own replicas,
  * as the client sends them. The value is invisible until an ordinary write stores its key. The chunks of a failed
  * upload are deleted at once or, if that fails too, by `chunk-sweep.ts`.
+ *
+ * An upload frees each piece of its request once it is copied. It reuses a record's buffer when every replica has
+ * replied, but not after a timeout, when a queued message may refer to it.
  */
 import { EMPTY_BYTES, concatBytes } from "../../../base/bytes.ts";
 import { type LargeValue, UPLOAD_ID_BYTES } from "../../../causality/large-value.ts";

@@ -3,6 +3,9 @@
  * upload with an old ticket for abandoned.
  *
  * Invariant: an upload fails if its ticket has ever been old enough for the sweep to delete its chunks.
+ *
+ * A renewal is due every eighth of `gc-delay`, until the key is written. A ticket grows that old only on a suspended
+ * node, or while its replicas are unreachable.
  */
 import { OneByOne } from "../../../base/concurrency/one-by-one.ts";
 import { HutchError } from "../../../base/errors.ts";

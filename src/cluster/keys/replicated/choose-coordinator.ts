@@ -22,6 +22,10 @@
  * accepts it, the first of those by cause and ring order that does not refuse it has to coordinate it.
  *
  * Until something has been sent, a failure is certain and is HTTP 503. Afterwards, it is HTTP 504.
+ *
+ * The next replica is tried at most twice. The forwarding node first waits for `replica-timeout`, unless the write
+ * cannot have arrived, or a refused connection proves that the process has ended. A write without a link to any live
+ * coordinator waits half its timeout for one.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";

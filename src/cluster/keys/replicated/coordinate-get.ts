@@ -11,6 +11,8 @@
  *
  * These replies count (proven absence): any state from a serving replica, including an absence, and a value, but never
  * an absence, from a fallback node whose replica is down. A value from a syncing replica does not count.
+ *
+ * A read compares records below 256 bytes directly, which costs less than digests.
  */
 import { assert } from "../../../base/assert.ts";
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";

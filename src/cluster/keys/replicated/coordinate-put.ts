@@ -9,6 +9,8 @@
  *
  * Invariant: nothing is sent before the version is assigned, so every failure until then is certain and is HTTP 503.
  * Afterwards it is HTTP 504, as it is if another attempt may apply the write (`recall-attempt.ts`).
+ *
+ * A write continues alone after a quorum read, so nothing comes between that read and its decision.
  */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";

@@ -5,6 +5,10 @@
  * Invariant: it counts only where its ordinary reply would: it serves, both nodes have the same single layout, and it
  * has read its durable state after the client's request arrived. The states are compared by digest, because a touch
  * changes no version vector.
+ *
+ * The coordinator skips its quorum read if its own durable state is equal, two replicas are a quorum, and it holds the
+ * dots of the session and the context. The lookup of an earlier attempt runs together with the read. A forwarder does
+ * not count for a key that it has lost.
  */
 import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";

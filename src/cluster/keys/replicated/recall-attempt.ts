@@ -9,6 +9,11 @@
  * The lookup costs a round trip, and is skipped for a write that its client marks as a first attempt
  * (docs/decisions/writes.md). Invariant: the mark changes nothing for a PATCH, a conditional write or a write
  * that reads a quorum first, and no node passes it to a second coordinator.
+ *
+ * A proxy may repeat or delay a request, so a marked write is also looked up in these cases:
+ * - The coordinator may be behind: it is a fallback node, slow or lossy, or within five seconds it has started, paused
+ *   for more than 250 ms, or seen the members change.
+ * - The request has less than a second left, so its client may have retried during an unnoticed pause.
  */
 import { HutchError } from "../../../base/errors.ts";
 import { isIdempotencyOver } from "../../../causality/retention.ts";

@@ -6,6 +6,12 @@
  * A replica that refuses the connection is down whatever gossip says, and a fallback node replaces it at once. A
  * replica that is only slow gets no hint. It is retried while its response is needed, and after that its key is noted
  * and resent later.
+ *
+ * Timeouts:
+ * - Each retry at a replica doubles the timeout, and a slow link is replaced only at 80 % of a request's timeout.
+ * - An attempt gets `replica-timeout` for each MiB of its value, or for a read, of `valueBytesMax` up to 16 MiB. An
+ *   ordinary read still asks the next replica after one `replica-timeout`. A strong read waits longer, until the
+ *   circuit breaker opens or gossip declares the replica down. A round of a strong bucket always ends after 3 s.
  */
 import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";

@@ -3,6 +3,13 @@
  * nothing to do and returns `undefined`. Otherwise it returns what the write has to wait for.
  *
  * Invariant: no phase stores or sends the write, so a failure in one is certain.
+ *
+ * A context that names a single version cannot enter a version vector without covering its actor's earlier versions
+ * too. A coordinator that lacks the version therefore reads a quorum first, and replaces the version if any replica has
+ * it. Otherwise the response's context shows that it was not covered.
+ *
+ * A put with `ttl: keep` reads a quorum first, and so does an update of a CRDT that its coordinator holds as expired,
+ * because that replica may have missed a touch.
  */
 import { decodeChange, takesAway } from "../../../causality/change.ts";
 import { expectSmallRewrite, isOnlyForSmall } from "../../../quorum/large-rewrite.ts";

@@ -9,6 +9,10 @@
  * Invariant: the forwarder responds on a notice only if it has answered `stored` to the merge with the same ticket.
  * Both disks then have the write with its idempotency entry, and the coordinator would respond with the same result.
  * Nothing is stored from a notice, because that would bypass the refusal of a rival coordinator's merge.
+ *
+ * A notice is used only if the level needs two replicas. A link below 1 ms or a saturated node gets none, because it
+ * would cost more than it saves. A node is saturated when its writes in flight exceed three plus its distance from the
+ * coordinator in milliseconds.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { SlotMap } from "../../../base/collections/slots.ts";

@@ -5,6 +5,10 @@
  * that long before it offers the write to another node. A first coordinator thus never applies a write after a second
  * one has had it, when newer writes may have been acknowledged. At worst, the write gets two versions before that
  * (docs/decisions/writes.md#forwarded-writes).
+ *
+ * The monotonic clock stops in a suspended machine, so the budget also runs by the wall clock, and a node that was
+ * suspended drops its queued messages. A forwarder that wakes after the request's deadline does not offer the write
+ * again. Only a pause of both clocks goes undetected.
  */
 import { HutchError } from "../../../base/errors.ts";
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";

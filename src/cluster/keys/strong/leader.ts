@@ -14,6 +14,9 @@
  *
  * Invariant: a version is sent only after the local store has applied it. Within a term the leader decides on its own
  * copy, so a version that other replicas hold and that copy lacks would be overwritten unseen.
+ *
+ * A confirmation keeps the ETag, the context and the fencing token of the value. Clocks do not order writes, but
+ * tombstone collection needs terms that roughly follow the clock, so a term lasts about a quarter of `gc-delay`.
  */
 import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";

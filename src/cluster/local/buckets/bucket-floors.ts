@@ -7,6 +7,17 @@
  * Invariants:
  * - The batch that drops a tombstone raises the floor of its bucket, so a crash leaves both or neither.
  * - No number ever falls. Entries merge by maximum, so nodes may exchange them in any order (`floor-exchange.ts`).
+ *
+ * If a quorum lacks a saved key, a restore asks a majority for the floors. It skips the key in either case:
+ * - The own floor, which tombstones of this cluster or a linked one raise, is later than the saved value and than the
+ *   baseline, at which an import or a restore found the bucket unused.
+ * - The foreign floor, which tombstones from a backup and the start of a completely restored backup raise, is later
+ *   than the saved value and than the end of its backup. A backup ends no earlier than its newest timestamp, because a
+ *   node's clock may be ahead.
+ *
+ * So the tombstones of a backup never block its own restore, however often that is interrupted, and an earlier backup
+ * restores no key that a later one lacks. A state that passes this check is not quarantined by the floor of its
+ * partition. If the floors are missing or damaged, every existing bucket gets the highest floor of any partition.
  */
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { utf8Text } from "../../../base/bytes.ts";

@@ -10,6 +10,10 @@
  *
  * Keys of one partition with the same number have the same replicas in every layout, so all work on replica sets is
  * done once for each number.
+ *
+ * Once a node knows the version `since`, its writes need a quorum under both factors. When all members have
+ * acknowledged it, every node hands its data over to all replicas, because even those that remain may lack writes.
+ * Reads then use `n`, and nodes delete the keys that they no longer replicate.
  */
 import type { CopiesChange, Layout } from "../../../ring/layout.ts";
 import { chunkBucketOf } from "./chunk-bucket.ts";

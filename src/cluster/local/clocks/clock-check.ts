@@ -13,6 +13,18 @@
  * repeatedly while the node is outvoted or has no verdict. Otherwise, one member is read now and then.
  *
  * Invariant: a wall clock that a majority has contradicted yields no timestamp and expires nothing.
+ *
+ * The error of a reading counts in the node's favour, and a round trip above a second is discarded. A spot check every
+ * 30 s finds slow drift. The comparison at the start takes at most a second, and keeps a wrong time from the stored
+ * ceiling of the hybrid clock.
+ *
+ * A node whose clock is contradicted but has no verdict refuses clients for up to a second when a further voter
+ * returns. Running listings then fail too. An export or a recovery point fails if the majority sets the time back to
+ * before its start, because it has taken live values for expired.
+ *
+ * A hybrid clock is ahead if it exceeds the majority's time by more than `2 x drift-max + 2 s`. The writes of a node
+ * that sets it back may have been acknowledged, so replicas whose time a majority has verified store them, without
+ * adopting their timestamps. Other replicas refuse them with `clock-skew`.
  */
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import { HLC_STEPS_PER_MS, hlcOfWallMs, wallMsOfHlc } from "../../../causality/hlc.ts";

@@ -3,6 +3,19 @@
  * deletes and garbage collection, so a node that is short of it still takes what those two depend on.
  *
  * Invariant: a replica admits as a delete every state that a coordinator has admitted as one.
+ *
+ * A tombstone, an expired value or a chunk counts as delivered to a full replica that has no record of the key. The
+ * trees differ until there is room, and the collector still asks every replica before it drops a record. The exception
+ * does not apply to the memo of a counter, during a layout change, or on a node that recovers lost data.
+ *
+ * A write is taken down to this share of the reserve:
+ * - half: a delete, whether from a client, a Redis command, a hint, a repair or a linked cluster; the promises and
+ *   confirmations of strong keys; the tickets of large values
+ * - five eighths: a missed value that outlives `gc-delay`
+ * - three quarters: a missed value that expires sooner, once collection waits for it
+ * - the whole: any other, including a PATCH or a Redis command that removes only a part of a value
+ *
+ * A node that refuses puts does not stay `syncing` for hints, and compacts for any collected key.
  */
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { CorruptionError, attempt } from "../../../base/errors.ts";

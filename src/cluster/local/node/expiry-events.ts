@@ -4,6 +4,8 @@
  *
  * Invariant: in a bucket with `expiryEvents`, a record with an expiry either has an entry in the index by expiry at
  * that time, or was last stored when the expiry was already due.
+ *
+ * The watch reads each reported key at `QUORUM`, so a stale replica cannot announce one that was touched or rewritten.
  */
 import { expiryOf } from "../../../causality/retention.ts";
 import type { WriteBatch } from "../../../storage/store.ts";

@@ -5,6 +5,19 @@
  * Invariant: every write before the horizon has reached all replicas of its key, and no member that has kept its disk
  * holds a hint from before that was so. An earlier horizon is always true as well, so a lost one starts at 0.
  * A full replica may lack the states that `disk-reserve.ts` lets it go without.
+ *
+ * The GC floors stay behind the horizon, so a member that has kept its disk never has a write refused, quarantined or
+ * discarded because of its age.
+ *
+ * Besides tombstones, these wait for it:
+ * - The memo of a removed counter and the entry of a deleted bucket wait for `gc-delay` and for the horizon of the
+ *   round before, so that competing increments have arrived too.
+ * - Unreferenced chunks wait until the horizon has passed half of their `gc-delay`, by which time their upload has
+ *   ended.
+ * - A session stops requiring a version that is older than `gc-delay` and precedes the horizon, because its key may
+ *   have been collected. A node that knows no horizon goes by its highest GC floor that was not assumed after
+ *   corruption. If that floor lags, the session gets `session-unsatisfied` until the first round ends.
+ * - A tombstone of a linked bucket waits for the horizon of every cluster.
  */
 import { attempt, CorruptionError } from "../../../base/errors.ts";
 import {

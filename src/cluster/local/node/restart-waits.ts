@@ -5,6 +5,14 @@
  *   return   the node tells each member that it serves, and the member responds when its earlier writes have ended
  *
  * Invariant: unless a wait reaches its limit, the writes of one coordinator have ended before the next one reads.
+ *
+ * A node that got forwarded writes in the last 5 s keeps its links open for 250 ms after it announces its shutdown.
+ * Writes in flight are refused and move on, instead of ending with HTTP 504.
+ *
+ * The announcement of the stop, or a refusal, would send a command, a conditional write or a blind write to the next
+ * replica. The returning node holds such writes until all members that are up have responded. For a second after that,
+ * it reads a quorum itself and does not count the read of a forwarder: that read may precede the last write of the next
+ * replica, and a new link underestimates its age.
  */
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";

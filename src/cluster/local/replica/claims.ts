@@ -5,6 +5,19 @@
  *
  * Invariant: once this node has heard the claim of another, no attempt that it had begun before gets a version.
  * A row stays until the entry is on the local disk, its claimants have expired, or the table is full.
+ *
+ * The receiver of a claim notes the sender as a claimant, cancels its own attempts that have no version yet, and
+ * returns its idempotency entry and the other claimants. The coordinator needs as many replicas as its level asks for,
+ * in each active layout. Without an entry, it also needs the response of every claimant that is still a member. A
+ * silent claimant or a cancelled attempt gives HTTP 504, because the other attempt may be applied.
+ *
+ * - A claim cancels attempts, and not a node. A second attempt at the same node must not revive the first. Two attempts
+ *   can cancel each other, and the next retry then succeeds.
+ * - A refused connection is no response. The log of the dead node may have the write.
+ * - A node forgets a claim when it has the entry on disk, or ten minutes after that claimant's last claim. A refused
+ *   write leaves its claim, so the table is bounded.
+ * - After a pause of nine minutes, a node refuses such writes from its clients for five seconds. A request may have
+ *   waited in its socket until the entry of its retry expired.
  */
 import { hex } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";

@@ -1,4 +1,9 @@
-/** A read-modify-write: a command computes the write from the currently stored value. */
+/**
+ * A read-modify-write: a command computes the write from the currently stored value.
+ *
+ * A value or tombstone that a command wrote 20 ms or more after its arrival has the time of that arrival. A coordinator
+ * that was replaced during its read would otherwise leave the newest sibling, and counts would repeat.
+ */
 import { readSent } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";

@@ -7,6 +7,11 @@
  * Invariants:
  * - A request is sent at most once. It takes the other way only if it was certainly not sent on the first.
  * - It passes at most one relay, and its time at the target ends before the origin stops waiting.
+ *
+ * The relay is used if the link cannot be opened, or has lost calls in two of ten seconds. An idle link is reopened
+ * when gossip reaches its peer only indirectly. Leases and the promises to a new leader take the relay too, or the two
+ * ends would follow different leaders. Replication that no quorum needs stays on the direct link, and shows when it has
+ * healed. A relayed request names the process of its target.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { type Waiter, promised, settle } from "../../../base/concurrency/waiter.ts";

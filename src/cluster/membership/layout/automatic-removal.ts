@@ -7,6 +7,12 @@
  *
  * `write-lease.ts` keeps the removed side from acknowledging writes. Without the setting, a node only responds that it
  * lacks it.
+ *
+ * - The removal is never staged. An operator could apply a failed attempt unseen.
+ * - The proposer checks again between the phases of the vote. It may have been paused, or the host may have returned.
+ * - A member that has accepted a removal completes an interrupted vote once all remaining members serve, even if the
+ *   host returns. The removal may already be chosen, and the next layout change would otherwise complete it, perhaps
+ *   months later.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";

@@ -4,6 +4,8 @@
  *
  * A sample of the bucket's keys gives the length of its records, and no value is read. The records that lie in SSTables
  * count for no more than the bucket's ranges take there. Those in blobs count with their whole length.
+ *
+ * The size that `hutch buckets` shows would refuse compressible data that fits.
  */
 import { EMPTY_BYTES, prefixSuccessor } from "../../../base/bytes.ts";
 import { type Slice, Turns } from "../../../base/concurrency/turns.ts";

@@ -23,6 +23,9 @@
  * may finish without a sloppy write. A node that drops partitions takes a new incarnation, because it may get one back.
  * A leaving member closes each connection with its next response, and stays at least two seconds so that clients can
  * move.
+ *
+ * A partition is dropped by range if it has 1/32 of a table, unless the disk is full. One below 1/64 of a table is not
+ * shipped.
  */
 import { EMPTY_BYTES, prefixSuccessor } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/errors.ts";

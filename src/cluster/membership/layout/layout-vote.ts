@@ -22,6 +22,10 @@
  *                     that lost their promises together would wait for each other for ever
  *   a removal         the same holds for the members that are up, these are a majority, and an operator removes a
  *                     member. Without this rule, a dead member could be removed only by force
+ *
+ * The old ballots take 5 to 10 seconds to expire. A joining node first gives a chosen layout to the members, so the
+ * case "no winner" need not ask it. A chosen revert that comes too late for a leaving node is skipped only once that
+ * node has left. Until then, `--force` overrides it.
  */
 import { assert } from "../../../base/assert.ts";
 import { attempt, CorruptionError, HutchError } from "../../../base/errors.ts";

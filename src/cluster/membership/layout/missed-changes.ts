@@ -3,6 +3,9 @@
  * cut off decides by those whether it needs its write lease, so each of them has to permit its removal.
  *
  * This process knows only what it has seen itself. A layout that has retired unseen blocks the removal.
+ *
+ * After a restart, the proposer refuses the removal if the host has missed a layout, but overlooks a missed replication
+ * factor.
  */
 import type { NodeId } from "../../../gossip/member.ts";
 import { HISTORY_VERSIONS_MAX } from "../../../ring/layout-history.ts";

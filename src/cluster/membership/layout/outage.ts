@@ -1,4 +1,13 @@
-/** A time in which the same members are down, as one process sees it on its monotonic clock (automatic removal). */
+/**
+ * A time in which the same members are down, as one process sees it on its monotonic clock (automatic removal).
+ *
+ * - Each node counts on its monotonic clock, and starts again after a restart, a pause or the loss of a majority. A
+ *   power cut or a clock step adds no time.
+ * - The removal waits after any member has gone down or returned. After a long network partition, the last host to be
+ *   heard would be overdue at once.
+ * - Any response of the host, even the refusal of a link, starts the countdown again. With a cluster key, a wrong clock
+ *   makes a running node look down.
+ */
 import type { NodeId } from "../../../gossip/member.ts";
 
 /** After any member has gone down or returned, the others get this time to follow, or the whole delay if it is less. */

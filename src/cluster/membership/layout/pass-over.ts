@@ -8,6 +8,27 @@
  *   majorities   each moving partition of theirs keeps a majority of its replicas in every active layout
  *
  * The members take turns to propose, in the order of the layout, so that their ballots rarely compete.
+ *
+ * Invariant (passed over): a write that a majority of the old replicas has acknowledged is on a majority of the new
+ * replicas before reads move. Any other acknowledged write stays on its disk until a majority of the current replicas
+ * has it.
+ *
+ * - Each moving partition keeps a majority in every active layout, for every replication factor. Each further change or
+ *   removal checks that again. Every old quorum includes a replica that hands over.
+ * - The old replicas push records and the terms of strong keys to all new replicas that are present. Every new quorum
+ *   includes a replica that has them.
+ * - Hints for an absent member are copied to a majority of the replicas if their key moves. The hint may be the only
+ *   copy.
+ * - Members refuse an absent member's reads and writes until it has acknowledged the version and uses their read layout
+ *   (fencing). It may be alive behind a network partition. A member starts its handover only when it knows of the
+ *   absence, so it acknowledges no stale write afterwards.
+ * - A returning member stays absent until it has fetched its partitions, and pushed its hints and the records that it
+ *   no longer replicates. It drops nothing before that. It may hold the only copy of a write.
+ * - Its partitions keep their tombstones and unused chunks. Its old records would resurrect deleted keys, and its own
+ *   writes would look like such records.
+ * - A watch holds its marker while most members are unreachable, and follows a new member from there. New nodes may be
+ *   the only replicas of a write.
+ * - A member that is leaving is never passed over. Its leave promises a handover.
  */
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Absence } from "../../../ring/absences.ts";

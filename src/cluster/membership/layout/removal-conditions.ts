@@ -1,6 +1,10 @@
 /**
  * The conditions under which the cluster removes the members that are down (automatic removal). They are pure
  * functions. An obstacle is a clause for `hutch doctor`, or "" if there is none.
+ *
+ * - A host has one vote, that of its node with the most time left. One machine with a fast clock decides nothing.
+ * - Nodes with the default label `host1` share a host only if they share an address. On a single machine, each node
+ *   counts as a host. Unlabelled machines must not be removed together.
  */
 import {
   type ValueOf,

@@ -10,6 +10,11 @@
  *      takes the mean of the counted ones, and the excess of a large partition.
  *
  * Invariant: bytes that were not counted are never taken for none, and a version that adds no replica always fits.
+ *
+ * - The replicas of a node that has not counted a bucket within 2.5 s count as the mean of the others. If no node has
+ *   counted it, a bucket whose `n` changes counts as all that the nodes store. An uncounted bucket may be the largest.
+ * - A member that a join relieves does not prevent that join. With a low `n`, a few replicas may move to a full member,
+ *   and adding a node is its remedy.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";

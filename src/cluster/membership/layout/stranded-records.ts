@@ -7,6 +7,9 @@
  *
  * A record is safe when a majority of its replicas in each active layout has it. Nothing is deleted here, so a failed
  * attempt is simply repeated. Records travel like hints, so the receiver checks their provenance.
+ *
+ * A leaving node refuses hints once reads have moved, and copies its last ones to a majority of their replicas. It was
+ * a fallback node until then.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { NodeId } from "../../../gossip/member.ts";

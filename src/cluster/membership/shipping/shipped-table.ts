@@ -6,6 +6,11 @@
  *   in the batch that gives it its sequence   bucket names, the clock's ceiling, the tree's mark
  *   in the turn in which it becomes visible   Merkle tree, collection time, watches, write stamps
  *   after it                                  the records that it has not stored are merged
+ *
+ * Watches and linked clusters wait for the table, so that their positions do not pass its sequence. Tombstone
+ * collection waits too.
+ *
+ * After a crash, the partition's Merkle tree is rebuilt before shipping goes on.
  */
 import { ByteReader } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";

@@ -1,6 +1,23 @@
 /**
  * Decides whether a node is so much worse than another one that it should stand aside. Every rule compares the two, so
  * a condition that all nodes share, such as overload or equal distances, makes none of them stand aside.
+ *
+ * A node that takes more than 20 ms to respond to a write is asked. It is slow if work waits at least 20 ms for its
+ * event loop or disk, and four times as long as on the requester.
+ *
+ * A network is judged by the node's best link to the other replicas of its keys:
+ *
+ *   far     no call has taken less than 20 ms for three seconds; this is no fault
+ *   lossy   a call has taken 100 ms in five of ten seconds, or has timed out in two, or 5 % of the echoes are lost
+ *
+ * - A lost ping of gossip counts as a late write, except for a minute after a false alarm. Gossip finds a dead node
+ *   before any call fails, and should find a lossy one too.
+ * - A stall counts for 15 s and lost echoes for 6 s, so a node can stand aside after a brief fault, even one that all
+ *   nodes shared.
+ * - A link counts by its worse direction. With a wrong MTU, only the messages to the node may be large.
+ * - Among four or more links, the lower quartile stands for the best one. One of many links is always good by chance.
+ * - Waits for an event loop or a disk at either end, calls beside a transfer, and the links of a joining node do not
+ *   count against the network.
  */
 import type { Delay } from "./link-delay.ts";
 

@@ -5,6 +5,12 @@
  * Each datagram says whether its sender can call this node, and this node knows whether it can call the sender. A
  * healthy node has broken links only with the faulty one, and the faulty one has them with most nodes that it hears.
  * The nodes of one host count as one sender (`gossip/voters.ts`).
+ *
+ * - A node watches its connections, in both directions, with the last five nodes that it has heard. It stops serving if
+ *   those with most of them, and at least two, fail for 3 s. Gossip alone would keep it as a coordinator, leader and
+ *   cache primary.
+ * - A node with one lasting failure of a link reopens its idle links. Without traffic, it would not learn that they
+ *   fail too.
  */
 
 /** The number of senders that are remembered, the latest ones. */

@@ -4,6 +4,23 @@
  *
  * Invariant: another node's entry is a lease from that node, and ends here before it ends there. A node forgets
  * its lease in a restart, so the lease ends here with the generation that granted it.
+ *
+ * Reads avoid such a node by the delay that its lease states, and a strong read whose other replicas differ asks the
+ * leader instead. The node rejects forwarded writes, so a node without a lease reaches the same next replica. If no
+ * other replica accepts a write, the first one that stands aside coordinates it: a slow one before a far one, and a
+ * lossy one last. Each names its cause in its rejection, so that nodes with different leases choose the same one.
+ *
+ * The node stops before the next replica begins, and resumes only after the requesters' leases have expired or it has
+ * restarted. A command or conditional write that has not finished within a second therefore goes to the next replica,
+ * and after a lease the node waits another 200 ms before it coordinates one.
+ *
+ * - A node whose link stalls is asked up to eight times, as is one that passes a write on, or that a relay cannot
+ *   reach. Writes that avoid a link are never late on it.
+ * - A lossy node does not pass over a silent coordinator or leader, and fails its own clients' conditional writes
+ *   instead. A rival would fail those of the healthy nodes.
+ * - A lossy node is offered no write that another replica has passed on. A brief stall of the healthy nodes would make
+ *   their writes wait for it.
+ * - A far node still coordinates its clients' writes that have a context. Its lease lapses 25 s after the last write.
  */
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";

@@ -4,6 +4,8 @@
  *
  *   share   after a job of t ms at the share s of `BackgroundPace`, no job begins for t (1 - s) / s ms
  *   limit   the operator's, in bytes a second of all shipments together
+ *
+ * A sender that waits for the limit keeps its shipment open with an empty page every 2 s.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import { type BackgroundPace, REST_MS_MAX } from "./background-pace.ts";

@@ -16,6 +16,9 @@
  * datagram that fails is counted under its reason and dropped. It leaves no state and causes no response that could be
  * reflected at a third party. The cheap checks come first, so an attacker's datagram costs at most one decryption, 2
  * us.
+ *
+ * Purely random nonces would be safe for only 2^32 messages, and a counter from 0 would repeat when two starts draw the
+ * same number.
  */
 import { assert } from "../../../base/assert.ts";
 import { readU32 } from "../../../base/encoding/byte-reader.ts";

@@ -17,6 +17,9 @@
  *
  * Other messages do not wait for the exchange. An end without an exporter sends no control message. Invariant: an end
  * neither sends nor accepts an unsealed message before it has compared the two values itself.
+ *
+ * A rotation of the key renews a link, sealed or not. The handshake only announces the capability. It is built before
+ * TLS exists, and a new format would need a fallback that a forged rejection could trigger.
  */
 import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";

@@ -5,6 +5,9 @@
  *   change -> snapshot, in the same turn -> one seek for each partition and bucket, in slices -> verdicts
  *
  * Invariant: a partition is found unaffected only if the snapshot proves it.
+ *
+ * Until the search ends, no tree counts as complete. All partitions are rebuilt if the node stops meanwhile, if a full
+ * disk rolls back the snapshot, or if 256 searches are already waiting.
  */
 import { EMPTY_BYTES, compareBytes, prefixSuccessor } from "../../../base/bytes.ts";
 import { CorruptionError } from "../../../base/errors.ts";

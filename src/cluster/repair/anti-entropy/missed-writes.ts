@@ -7,6 +7,8 @@
  *   records   -> one page of the records of these leaves that the responder has stored since that time
  *
  * This pass promises nothing. The Merkle exchange follows and decides, also beside a node that lacks the topic.
+ *
+ * The nodes that dropped the hints date the outage, because the member cannot know when a network partition began.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import {

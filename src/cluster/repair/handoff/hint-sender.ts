@@ -12,6 +12,12 @@
  * when a majority has it. A hint is removed only if it is acknowledged and unchanged, so neither a crash nor a
  * concurrent write loses data. Delivering it twice is harmless. `bypassTarget` is the exception for a full target.
  * During a layout change, a hint also has to reach a replica that stays (`outlastsChange`).
+ *
+ * The hints for a full target would hold up the collection that frees its space. An old one therefore goes to the other
+ * replicas if it holds a tombstone, an expired value or a chunk, or if the layout is changing. It is removed when a
+ * majority of all replicas has it. That holds for an expired value too, because it may replace one without an expiry.
+ *
+ * A hint for an outgoing replica also goes to the targets of that replica's push, which may be over.
  */
 import { CorruptionError, type ErrorCode, HutchError, messageOf } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";

@@ -7,6 +7,9 @@
  * An acknowledgement is late when it took `QUEUE_MS_MAX` longer than the quickest one. All senders see the same queue
  * at the target, so together they keep it busy without delaying its gossip or the writes of clients for long.
  * Writes of clients do not back off, so where they alone fill that queue the window stays at its `countMin`.
+ *
+ * A window has 4 to 512 records, and at most 1 MiB. The windows for a syncing target together hold at least about 64
+ * records, or its clients could starve the hints.
  */
 import type { Clock } from "../../../ports/clock.ts";
 

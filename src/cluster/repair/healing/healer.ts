@@ -19,6 +19,13 @@
  *
  * Pieces are healed one at a time, at the pace of background work, and failures are retried with backoff. After a
  * crash, healing restarts with the ranges that are still lost. Every step is idempotent.
+ *
+ * A piece is fetched from as many other replicas as form a majority of N, or from all if there are fewer. Every write
+ * quorum that included this replica also includes one of those.
+ *
+ * The replication factors of the buckets decide which partitions a node holds. So a node that starts with a damaged
+ * bucket table fetches that table first. Until then, it does not heal, fetch, hand over or drop a partition. It neither
+ * proposes to pass over a member nor recovers lost promises for strong keys.
  */
 import { assert } from "../../../base/assert.ts";
 import { CorruptionError, messageOf } from "../../../base/errors.ts";

@@ -1,6 +1,11 @@
 /**
  * Advances the horizon (docs/decisions/tombstones.md). Every member responds to rounds, and the serving member with the
  * lowest id leads them. The survey of one round confirms the candidate of the round before.
+ *
+ * A round begins four times in `gc-delay`, and at least hourly.
+ *
+ * No round runs during a layout change, and a new layout voids the one in progress. Two leaders do no harm, and a node
+ * drops a horizon that lies in its future. A single node needs no horizon.
  */
 import { ageSeconds } from "../../../base/telemetry/counters.ts";
 import type { Message } from "../../../base/encoding/message-table.ts";

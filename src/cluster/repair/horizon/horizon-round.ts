@@ -3,6 +3,21 @@
  * step asks only the members that have not finished it, so a round outlasts their outages.
  *
  * Invariant: no member begins its repair before all members have responded to the survey.
+ *
+ * - Survey. Each member waits for its writes in flight, and reports its clock and the date of its oldest hint. The
+ *   candidate is the least of these times, less an eighth of `gc-delay`, so a clock that is ahead cannot advance it. A
+ *   hint counts as older by `request-timeout-max` and `drift-max`, because its write may have been assigned elsewhere.
+ * - Repair. Each member raises its stored clock ceiling to the candidate, so that it assigns no earlier version. It
+ *   then compares all its Merkle trees with the other replicas. That delivers the writes that have no hint, for example
+ *   because it has expired or the coordinator has crashed. The repair follows the survey, because a hint may reach only
+ *   one replica.
+ * - Confirmation. The candidate becomes the horizon when a later survey finds no hint from before the end of the
+ *   repair. Until that end, a replica without the tombstone could put the deleted value into a new hint.
+ *
+ * Imports, restores, states from linked clusters, tickets and strong writes may have versions before the horizon. They
+ * need a quorum of primary replicas, so that the replicas' vote confirms them. Fallback nodes acknowledge only recent
+ * imports, whose hints still hold the horizon back. If such a write is a tombstone, a hint with the deleted value may
+ * outlive it, and is quarantined.
  */
 import { assert } from "../../../base/assert.ts";
 import type { Message } from "../../../base/encoding/message-table.ts";

@@ -4,6 +4,9 @@
  *
  * Invariant: no round ends without every member, so the horizon never passes the last time that a member's disk knows.
  * A node vouches for no old value between its start and the answer of this check.
+ *
+ * A starting node asks up to four members for their horizons until one answers, and rebuilds if one has passed its
+ * disk. Such a disk may hold keys whose tombstones are collected.
  */
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import type { NodeId } from "../../../gossip/member.ts";

@@ -17,6 +17,18 @@
  * Invariant: a verdict waits neither for a removed replica, nor for a rebuilding one that has the entry. The first
  * never responds, and the second serves only after the verdict. Once all remaining replicas have responded, an entry
  * that no intact replica has is therefore rejected, unless a quorum has it or no intact replica can contradict it.
+ *
+ * The first case that applies decides. A replica also counts as rebuilding for a corrupt record, and for a key that it
+ * lacks after it was passed over.
+ * - A serving replica knows that the value was replaced or deleted: it is ignored.
+ * - A replica has it, and has held the partition at the same rank and without a loss since before the write: merged.
+ * - A serving replica has it, and fewer than a quorum of the remaining ones do not: merged.
+ * - A quorum of serving replicas lacks it, or all remaining ones serve and lack it: quarantined.
+ * - All remaining replicas have responded, and only rebuilding ones have it. If these are a quorum, or no intact one
+ *   lacks it, it is merged, because it may be a quorum write or the last copy. Otherwise it is quarantined, because a
+ *   snapshot may hold deleted keys.
+ * - All replicas were removed: merged.
+ * - Anything else is retried later.
  */
 import { newLiveCounters } from "../../../causality/provenance.ts";
 import type { Record as State } from "../../../causality/record.ts";

@@ -4,6 +4,10 @@
  *
  * The store's sequence number is sampled periodically. A record at or below a sufficiently old sample is quiet. A new
  * process has no samples, so nothing is quiet at first.
+ *
+ * A record becomes quiet after `3 x link-timeout + 2 x drift-max + 3 s`, about two minutes: a receiver rejects states
+ * that were read more than `link-timeout` plus `drift-max` ago, and merges the others within `link-timeout`. When the
+ * last cluster drops a tombstone, the old value can therefore arrive from nowhere.
  */
 import type { NodeWith } from "../../local/node/local-node.ts";
 

@@ -3,6 +3,9 @@
  * the local replica, or discards them.
  *
  * Invariant: a value leaves the replica in the batch that quarantines it, unless it may be discarded.
+ *
+ * A rejected value takes its causal context with it unless a sibling stays, because the context alone would destroy the
+ * values that it has replaced.
  */
 import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";

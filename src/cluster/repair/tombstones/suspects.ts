@@ -18,6 +18,8 @@
  * discards its own refuted values once its quarantine is half full.
  *
  * Invariant: a value that a quorum of replicas may have acknowledged is never discarded.
+ *
+ * An intact replica serves without waiting for the verdicts on its own values.
  */
 import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";

@@ -4,6 +4,9 @@
  *
  * Invariant: a value is trimmed only if it expired `drift-max` ago by the wall clock, and this process has held it for
  * its whole lifetime by the monotonic clock. One wrong wall clock therefore destroys no live value.
+ *
+ * Trimming changes no version vector, ETag, fencing token or order of writes. A node that refuses puts also trims
+ * values from 32 bytes, because collection may be waiting for that node.
  */
 import { expiringValues, trimmableAtMs, withoutExpired } from "../../../causality/expired.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";

@@ -9,6 +9,11 @@
  *
  * Invariant: the change is committed exactly when all members have voted for it. The voters can find that out without
  * the proposer (`kind-voter.ts`). The member with the lowest id is fenced first, which orders concurrent changes.
+ *
+ * A quorum scan precedes step 1, so a bucket in use is never fenced. The proposer votes first. Other changes of
+ * properties wait, so that they cannot restore the old kind. Tombstones and expired values do not count as keys, unless
+ * the bucket becomes strong. It then accepts only those of its own timeline, because a leader would overwrite any other
+ * tombstone without superseding the deleted value.
  */
 import { HutchError, messageOf } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";

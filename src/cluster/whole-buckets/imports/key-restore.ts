@@ -11,6 +11,12 @@
  *
  * Invariant: the floors are fetched after the read. A replica raises its floor in the batch that drops a tombstone, so
  * either the read shows the tombstone or the floors show its collection.
+ *
+ * - A large value gets a new version with the saved timestamp, because its manifest differs, and one version must not
+ *   have two payloads.
+ * - A strong key is written through its leader with the saved timestamp, so it keeps one timeline and its fencing token
+ *   increases.
+ * - Bucket properties get the backup's timestamp, and lose to those of an operator or a later backup.
  */
 import { HutchError } from "../../../base/errors.ts";
 import { withoutExpired } from "../../../causality/expired.ts";

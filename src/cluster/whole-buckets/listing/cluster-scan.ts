@@ -18,6 +18,8 @@
  *   meanwhile may or may not appear.
  *
  * Memory: at most two pages per source, about `BUFFERED_BYTES_MAX` in total.
+ *
+ * A busy source is asked again instead of being replaced, so that its load does not spread.
  */
 import {
   EMPTY_BYTES,

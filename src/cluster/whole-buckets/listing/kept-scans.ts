@@ -3,6 +3,9 @@
  *
  * Invariant: a kept scan serves only the next page of the reader for which it was opened. Its snapshot is therefore
  * later than the start of that reader. Any other request opens a new one, so a kept scan may be closed at any time.
+ *
+ * A scan is kept for up to five seconds. Exports hold none of the memory of `scan-memory.ts`, and are bounded by their
+ * 16 slots and 8 MiB each.
  */
 import { equalBytes } from "../../../base/bytes.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";

@@ -7,6 +7,9 @@
  *      just have received an old version, which must not replace a later one in the backup.
  *
  * Invariant: each state is the join of a quorum's records. A key is left out only if a quorum had its state before.
+ *
+ * A key that a quorum seems to have had is still kept if its record is newer than the previous point, or if it is
+ * moving. Those replicas may have got the record after their scan, and the next point may ask others.
  */
 import { EMPTY_BYTES, compareBytes, equalBytes } from "../../../base/bytes.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";

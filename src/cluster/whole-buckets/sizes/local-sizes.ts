@@ -1,6 +1,10 @@
 /**
  * The sizes of this node's replicas, by bucket. A bucket is counted only when its size is requested, one bucket at a
  * time. The result is reused for `SIZE_AGE_MS`, or for longer if counting is slow.
+ *
+ * A list renews at most 100 counts and reports each size's age, so that an open dashboard cannot keep the nodes
+ * counting. `hutch buckets` then requests each old size by itself, for up to 30 s. One request for a fresh list would
+ * lose all its results at a timeout.
  */
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";

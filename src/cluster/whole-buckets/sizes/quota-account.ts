@@ -7,6 +7,8 @@
  *
  * Invariant: unless it is asking, a node has admitted less than `ROOM_SHARE` of the quota, divided by the number of
  * nodes, since the count that it relies on.
+ *
+ * A write also renews an estimate that is five minutes old, or two seconds above the quota.
  */
 import type { Estimate } from "./bucket-sizes.ts";
 import { SIZE_AGE_MS } from "./local-sizes.ts";

@@ -4,6 +4,8 @@
  *
  * Hashing spreads keys evenly, so whole partitions are a fair sample. A large partition is sampled in turn, by
  * `storage/range-sample.ts`. The scan shows only the newest record of a key, and only live values count.
+ *
+ * A grouped bucket is sampled from all its partitions. Of a large partition, 32 evenly spaced segments are scanned.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";

@@ -5,6 +5,9 @@
  * its own cursor, so a watch without room drops out of its group and holds back no other.
  *
  * Invariant: the first request for a gap is sent after the admission, so the two sources of changes overlap.
+ *
+ * A watch has a gap for each node, and watches with markers in the same second share the requests. Clients usually
+ * resume because a node has died, so a catch-up of the whole cluster would not end.
  */
 import { bisect } from "../../../base/collections/bisect.ts";
 import { HutchError } from "../../../base/errors.ts";

@@ -5,6 +5,9 @@
  * still replicas and up, and the reader was at most seconds behind, both when the change began and when it connected.
  * Those replicas get every write too, and report it. In any other case, and after a restart, the record is reported. A
  * watch that has not fetched their reports by the next change asks again.
+ *
+ * These conditions are needed because the next change may take the keys from the former replicas before a slow client
+ * has asked them. They may also fail before they respond, and lose a key before the client resumes again.
  */
 import type { Layout } from "../../../ring/layout.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";

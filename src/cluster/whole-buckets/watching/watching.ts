@@ -1,4 +1,9 @@
-/** The watches of this node: opens them, and closes them at shutdown. */
+/**
+ * The watches of this node: opens them, and closes them at shutdown.
+ *
+ * An opening watch takes no slot of admission control. Thousands that wait for one slow node would hold them all.
+ * Catch-ups, copies and reads have limits of their own.
+ */
 import { HutchError } from "../../../base/errors.ts";
 import { formatDurationMs } from "../../../base/text/spellings.ts";
 import type { WatchEvents, WatchRequest } from "../../../quorum/operation.ts";
