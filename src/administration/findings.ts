@@ -73,6 +73,7 @@ export const NOTE_CODES = [
   "setting-differs",
   "client-address-shared",
   "replacement-waits",
+  "peer-authority-missing",
 ] as const;
 
 /** What may be deliberate. It is no finding, because `hutch doctor` of every release exits with 1 for those. */

@@ -35,11 +35,13 @@ export async function warnOfForeignSeeds(
   let hasWarnedOfRefusal = false;
   for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
     await addresses.refresh(WAIT_MS);
-    const ofSeeds = addresses.results().filter(({ member }) => member === undefined);
+    const ofSeeds = addresses
+      .results()
+      .filter(({ member, outcome }) => !member && outcome !== "this-node");
     const foreign = ofSeeds.filter(({ outcome }) => outcome === "other-cluster");
     if (foreign.length > 0) {
       const seeds = foreign.map(({ address }) => address).join(", ");
-      const want = `Remove a wrong seed from seeds. ${JOIN_WITH_KEYS}`;
+      const want = `Remove a wrong seed from seeds, or correct a copied advertise. ${JOIN_WITH_KEYS}`;
       logger.warn("seed_of_another_cluster", { seeds, want });
       await ready;
       return print(

@@ -80,7 +80,8 @@ export class AddressSurvey {
   #targets(): Target[] {
     const { view, config } = this.#node;
     const missing: Target[] = [];
-    const working = new Set([config.self.peerAddress]);
+    // A node that has copied `advertise` from its seed takes that seed for itself, and founds a cluster of one.
+    const working = new Set(view.others.length === 0 ? [] : [config.self.peerAddress]);
     for (const id of view.others) {
       const address = view.addressOf(id);
       if (address === undefined) continue;

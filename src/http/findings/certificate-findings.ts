@@ -1,6 +1,6 @@
 /** The findings about certificates that expire. */
-import type { Finding } from "../../administration/findings.ts";
-import { type CheckedNode, DAY_MS, about, listed, spanText } from "./rule-parts.ts";
+import type { Finding, Note } from "../../administration/findings.ts";
+import { type CheckedNode, DAY_MS, about, listed, spanText, namesOf } from "./rule-parts.ts";
 
 /** This agrees with the alert in `ops/prometheus/rules.yml`. */
 const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
@@ -32,4 +32,25 @@ export function certificateFindings(nodes: readonly CheckedNode[], nowMs: number
         `the first in ${spanText(first.expiresAtMs - nowMs)}.`,
     ),
   ];
+}
+
+/**
+ * Connections outlast a reload, so such a node may work until its next one. It may be deliberate, if each node trusts
+ * only the others. A node reports an expiry for `peer-ca` only if that holds its issuer, and releases without
+ * `settings` may never report one.
+ */
+export function authorityNotes(nodes: readonly CheckedNode[]): Note[] {
+  const has = ({ certificates }: CheckedNode, wanted: string): boolean =>
+    certificates.some(({ setting }) => setting === wanted);
+  const names = namesOf(
+    nodes.filter((node) => node.settings && has(node, "peer-cert") && !has(node, "peer-ca")),
+  );
+  if (names.length === 0) return [];
+  const message =
+    `On ${listed(names)}, peer-ca does not hold the authority that issued peer-cert. ` +
+    "Existing connections keep working, but new ones may be refused.";
+  const remedy =
+    "Unless that is intended, put the authorities of all nodes' certificates into `peer-ca` on every node, " +
+    "and send SIGHUP to each.";
+  return [{ code: "peer-authority-missing", nodes: names, message, remedy }];
 }

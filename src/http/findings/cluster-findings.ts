@@ -11,6 +11,7 @@ import { type QuotaUse, quotaFindings } from "./quota-findings.ts";
 import { replicaFindings } from "./replica-findings.ts";
 import { largeGroupFindings, listingFindings } from "./group-findings.ts";
 import { nameFindings } from "./member-findings.ts";
+import { authorityNotes } from "./certificate-findings.ts";
 import { memberNotes } from "./member-notes.ts";
 import { seedFindings, seedNotes } from "./seed-findings.ts";
 import { settingNotes, voteFindings } from "./setting-notes.ts";
@@ -74,6 +75,7 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
       ...seedNotes(visible, members),
       ...settingNotes(visible),
       ...memberNotes(visible, members),
+      ...authorityNotes(visible),
     ],
     ...(farNodes.length > 0 && { farNodes }),
     ...(readOnlyBuckets.length > 0 && { readOnlyBuckets }),

@@ -25,7 +25,7 @@ export function differenceFindings(nodes: readonly CheckedNode[]): Finding[] {
       {
         code: "tokens-differ",
         severity: "problem",
-        remedy: "Copy the current `auth-tokens` file to every node, and send SIGHUP to each.",
+        remedy: tokensRemedy(nodes.filter((node) => node.tokens === null)),
       },
       () =>
         "The nodes accept different tokens, so a revoked token may still work: " +
@@ -43,6 +43,16 @@ export function differenceFindings(nodes: readonly CheckedNode[]): Finding[] {
       () => `The nodes have different cluster keys: ${groupsText(keys, () => "")}.`,
     ),
   ];
+}
+
+/** SIGHUP reloads only a file that the node was started with. */
+function tokensRemedy(open: readonly CheckedNode[]): string {
+  const reload = "Copy the current `auth-tokens` file to every node, and send SIGHUP to each.";
+  if (open.length === 0) return reload;
+  return (
+    `${reload} Once all clients have tokens, restart ${listed(namesOf(open))} with \`--auth-tokens FILE\`, ` +
+    "one node at a time."
+  );
 }
 
 type Groups = readonly (readonly [value: string, nodes: readonly CheckedNode[]])[];

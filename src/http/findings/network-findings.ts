@@ -6,6 +6,11 @@ import type { Finding } from "../../administration/findings.ts";
 import { uncallableRemedy } from "./down-causes.ts";
 import { type CheckedNode, about, listed } from "./rule-parts.ts";
 
+/** An anonymous knock cannot show this, because certificates are compared with the names in the layout. */
+const RENAMED =
+  " If the logs have `wrong-certificate`, a node has changed its name: restart it with the `node-id` under which it " +
+  "joined, and a certificate for that name.";
+
 export function networkFindings(nodes: readonly CheckedNode[]): Finding[] {
   const lossy = new Set(nodes.flatMap(({ network }) => network?.lossy ?? []));
   return [
@@ -36,6 +41,9 @@ function unreachableFindings(nodes: readonly CheckedNode[], lossy: ReadonlySet<s
       uncallable.map((target) => ({ ...target, caller })),
     )
     .filter(({ name, caller }) => !lossy.has(name) && !lossy.has(caller));
+  const hasTls = nodes.some(({ certificates }) =>
+    certificates.some(({ setting }) => setting === "peer-cert"),
+  );
   const callers = listed(all.map(({ caller }) => caller));
   const targets = listed(all.map(({ name, address }) => `${name} at ${address}`));
   return about(
@@ -46,7 +54,8 @@ function unreachableFindings(nodes: readonly CheckedNode[], lossy: ReadonlySet<s
       remedy:
         uncallableRemedy(new Set(all.map(({ name }) => name)), nodes) ??
         "Check that `advertise` of each such node resolves to its current address on the other nodes, " +
-          "and that firewalls let TCP and UDP through on the peer port, in both directions.",
+          "and that firewalls let TCP and UDP through on the peer port, in both directions." +
+          (hasTls ? RENAMED : ""),
     },
     () => `Gossip arrives, but ${callers} cannot connect to the advertised address of ${targets}.`,
   );

@@ -48,7 +48,13 @@ export function seedFindings(
   members: readonly MemberAddress[],
 ): Finding[] {
   const foreign = members.length > 1 ? [] : seedsWith(["other-cluster"], nodes);
-  const finding = { code: "foreign-seed", severity: "problem", remedy: JOIN_WITH_KEYS } as const;
+  const own = foreign.find(({ address }) => address === members[0]?.peerAddress);
+  const remedy =
+    own === undefined
+      ? JOIN_WITH_KEYS
+      : `${own.name} advertises ${own.address}, but another node is there. First set \`advertise\` of ${own.name} to ` +
+        `the address at which the other machines reach its own peer port. ${JOIN_WITH_KEYS}`;
+  const finding = { code: "foreign-seed", severity: "problem", remedy } as const;
   return about(foreign, finding, () => foreignText(foreign));
 }
 

@@ -1,10 +1,10 @@
 /** Mistakes with certificates and keys, and settings that were meant for another node. */
 import { expect } from "bun:test";
-import { existsSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeAuthority } from "../../../src/cli/cluster/certificates.ts";
 import { testTls } from "../../support/test-certificates.ts";
-import { diagnosis, expectNothingFound, succeeds } from "./doctor.ts";
+import { advised, diagnosis, expectNothingFound, succeeds } from "./doctor.ts";
 import type { Machine, Settings } from "./machine.ts";
 import type { Mistake } from "./mistake.ts";
 import { type Site, seedsOf } from "./site.ts";
@@ -54,6 +54,47 @@ export const MISTAKES: readonly Mistake[] = [
       withWrongTls(site, "problem node-unreachable", () =>
         peerTls(site, "n3", { authority: makeAuthority("another", Date.now()) }),
       ),
+  },
+  {
+    title: "a running node reloads a certificate of an authority that no node trusts",
+    async run(site) {
+      const machines = site.machines(2);
+      const [n1, n2] = machines as [Machine, Machine];
+      const seeds = seedsOf(machines);
+      await Promise.all(machines.map((each) => each.start({ seeds, ...peerTls(site, each.name) })));
+      await site.settled(machines);
+      await site.write(n1);
+      const authority = makeAuthority("another", Date.now());
+      peerTls(site, "n2", { authority });
+      void n2.stop("SIGHUP");
+      await diagnosis(n2, "note peer-authority-missing", /On n2.*into `peer-ca` on every node/);
+      for (const machine of machines) {
+        appendFileSync(String(machine.settings["peer-ca"]), authority.certificatePem);
+        void machine.stop("SIGHUP");
+      }
+      await n1.logged(/peer_certificate_loaded/);
+      await n2.restart();
+      await site.expectOneCluster(machines);
+      await expectNothingFound(n1);
+    },
+  },
+  {
+    title: "a node has copied advertise from its only seed",
+    async run(site) {
+      const [n1, n2] = site.machines(2) as [Machine, Machine];
+      const copied = { seeds: n1.peer, advertise: n1.peer };
+      await site.write(await n1.start(copied));
+      await expectNothingFound(n1);
+      await site.write(await n2.start(copied));
+      const { text } = await diagnosis(n2, "problem foreign-seed", /First set `advertise` of n2/);
+      await succeeds(n2, advised(text, "hutch snapshot save"));
+      await n2.stop();
+      n2.moveDataAway();
+      await n2.start({ advertise: n2.settings["peer"] });
+      await site.settled([n1, n2]);
+      await succeeds(n2, [...advised(text, "hutch snapshot restore"), "--yes"]);
+      await site.expectOneCluster([n1, n2]);
+    },
   },
   {
     title: "a node that has run alone gets a client port as its seed",

@@ -1,8 +1,11 @@
 /** The findings and notes about mistakes in the set-up. `test/e2e/set-up` follows their remedies on real nodes. */
 import { describe, expect, test } from "bun:test";
 import { type FindingsReport, NOTE_CODES } from "../../../src/administration/findings.ts";
+import { authorityNotes } from "../../../src/http/findings/certificate-findings.ts";
+import { differenceFindings } from "../../../src/http/findings/difference-findings.ts";
 import { downRemedy } from "../../../src/http/findings/down-causes.ts";
 import { memberNotes } from "../../../src/http/findings/member-notes.ts";
+import { networkFindings } from "../../../src/http/findings/network-findings.ts";
 import { seedFindings, seedNotes } from "../../../src/http/findings/seed-findings.ts";
 import { settingNotes, voteFindings } from "../../../src/http/findings/setting-notes.ts";
 import { sharedSettingsOf } from "../../../src/http/findings/shared-settings.ts";
@@ -53,6 +56,22 @@ describe("the remedy of node-down", () => {
     expect(remedyOf(["n2", "n3"], knock("n3", "member"))).toMatch(/UDP.*each other node[^.]*\.$/);
     expect(remedyOf(["n2"], knock("n3", "member"))).toContain("Replace n2");
   });
+});
+
+test("a node without authentication needs a restart, and the others only a reload", () => {
+  const remedyOf = (...all: (string | null)[]) =>
+    differenceFindings(all.map((tokens, at) => node(`n${at + 1}`, { tokens, clusterKeys: [] })))[0]
+      ?.remedy;
+  expect(remedyOf(null, null, "a")).toContain("restart n1 and n2 with `--auth-tokens FILE`");
+  expect(remedyOf("a", "b")).not.toContain("restart");
+});
+
+test("a changed name is a cause of node-unreachable only with peer TLS", () => {
+  const uncallable = [{ name: "n9", address: "m:7101" }];
+  const remedyOf = (setting: string) =>
+    networkFindings([node("n1", { uncallable, certificates: [{ setting }] })])[0]?.remedy;
+  expect(remedyOf("peer-cert")).toContain("`node-id`");
+  expect(remedyOf("tls-cert")).not.toContain("`node-id`");
 });
 
 describe("notes", () => {
@@ -118,11 +137,17 @@ describe("notes", () => {
     const nodes = members(1000).map(({ name }) => ({
       ...withSettings(name, { "key-bytes-max": name }),
       seedCount: 0,
+      certificates: [{ setting: "peer-cert" }],
       earlyReplacements: [{ name: `new-${name}`, replaces: name }],
       knocks: ["other-cluster", "other-name"].map((outcome) => ({ address: name, outcome })),
     }));
     const all = members(1000).map((member) => ({ ...member, clientAddress: "balancer:7001" }));
-    const notes = [...seedNotes(nodes, all), ...settingNotes(nodes), ...memberNotes(nodes, all)];
+    const notes = [
+      ...seedNotes(nodes, all),
+      ...settingNotes(nodes),
+      ...memberNotes(nodes, all),
+      ...authorityNotes(nodes),
+    ];
     expect(notes.map(({ code }) => code)).toEqual([...NOTE_CODES]);
     for (const { message } of notes) expect(message.length).toBeLessThan(240);
   });
