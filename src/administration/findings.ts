@@ -73,7 +73,9 @@ export const NOTE_CODES = [
   "setting-differs",
   "client-address-shared",
   "replacement-waits",
+  "dc-doubtful",
   "peer-authority-missing",
+  "join-staged",
 ] as const;
 
 /** What may be deliberate. It is no finding, because `hutch doctor` of every release exits with 1 for those. */
@@ -87,6 +89,7 @@ export interface MemberAddress {
   readonly peerAddress: string;
   /** Absent or empty until the member has been heard. */
   readonly clientAddress?: string;
+  readonly dc?: string;
 }
 
 /** A node that asks to replace a member which is up. */

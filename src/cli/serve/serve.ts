@@ -26,10 +26,9 @@ import { dataDirOf, dataDirWarnings, loneFolder, makeParent } from "./core-folde
 import { withDevelopmentReserve } from "./development-reserve.ts";
 import { Door } from "./door.ts";
 import { Ending } from "./ending.ts";
-import { warnOfFixedPartitions } from "./fixed-partitions.ts";
 import { warnOfForeignSeeds } from "./foreign-seeds.ts";
 import { refuseLoneReplacement } from "./lone-replacement.ts";
-import { warnOfMovedZone } from "./moved-zone.ts";
+import { warnOfOverruledSettings } from "./overruled-settings.ts";
 import { Neighbour, sharedAddress } from "./neighbour.ts";
 import { RedisPort } from "./redis-port.ts";
 import { bindPeers } from "./peer-ports.ts";
@@ -95,8 +94,7 @@ export async function serve(options: Options): Promise<void> {
   node.onFailure((error) => ending.fail(error));
   node.onGone(() => ending.endOrderly());
   const ready = announceOnceReady(node, config, dataDir, isWelcome);
-  warnOfMovedZone(node, config, logger, shared !== undefined);
-  warnOfFixedPartitions(node, loaded, logger);
+  warnOfOverruledSettings(node, loaded, logger, shared !== undefined);
   warnOfForeignSeeds(node, logger, ready).catch((error) => ending.fail(error));
   if (shared !== undefined) {
     const neighbour = new Neighbour(node, config, logger);

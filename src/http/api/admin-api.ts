@@ -82,6 +82,8 @@ export interface TransferApi {
   /** Sentences with the commands for the case that this member is lost for good; `undefined` if it is none. */
   lossAdvice(id: string): string | undefined;
   members(): readonly MemberAddress[];
+  /** The names of the nodes whose joins are staged. */
+  stagedJoins(): readonly string[];
   namesakes(): readonly Namesakes[];
   /** The number of partitions whose strong keys have no majority of votes without these nodes. */
   partitionsShortOfVotes(neverVoting: readonly string[]): number;

@@ -12,7 +12,7 @@ import { replicaFindings } from "./replica-findings.ts";
 import { largeGroupFindings, listingFindings } from "./group-findings.ts";
 import { nameFindings } from "./member-findings.ts";
 import { authorityNotes } from "./certificate-findings.ts";
-import { memberNotes } from "./member-notes.ts";
+import { memberNotes, stagedJoinNotes } from "./member-notes.ts";
 import { seedFindings, seedNotes } from "./seed-findings.ts";
 import { settingNotes, voteFindings } from "./setting-notes.ts";
 import { farNodesOf, networkFindings } from "./network-findings.ts";
@@ -76,6 +76,7 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
       ...settingNotes(visible),
       ...memberNotes(visible, members),
       ...authorityNotes(visible),
+      ...stagedJoinNotes(visible, transfers.stagedJoins()),
     ],
     ...(farNodes.length > 0 && { farNodes }),
     ...(readOnlyBuckets.length > 0 && { readOnlyBuckets }),

@@ -1,10 +1,12 @@
 /**
  * What the seeds of the nodes show. A single node that lists a seed of another cluster was meant to be a part of it, so
- * that is a finding. A cluster of several nodes may just list an address that has found another use, so it gets a note.
- * So does a refusal, which is not authenticated. A seed that is only silent gets nothing.
+ * that is a finding. The same holds for a single machine with `--cores`. A larger cluster may just list an address that
+ * has found another use, so it gets a note. So does a refusal, which is not authenticated. A seed that is only silent
+ * gets nothing.
  */
 import type { Finding, MemberAddress, Note } from "../../administration/findings.ts";
 import { JOIN_WITH_KEYS, type KnockOutcome } from "../../administration/knocks.ts";
+import { hostOfAddress, numericHost } from "../../base/machine/this-machine.ts";
 import { type CheckedNode, SAME_TLS, about, listed, namesOf } from "./rule-parts.ts";
 
 /** Advice lists this many other members as seeds. */
@@ -47,7 +49,9 @@ export function seedFindings(
   nodes: readonly CheckedNode[],
   members: readonly MemberAddress[],
 ): Finding[] {
-  const foreign = members.length > 1 ? [] : seedsWith(["other-cluster"], nodes);
+  const foreign = seedsWith(["other-cluster"], nodes).filter((seed) =>
+    isAloneBeside(seed, members),
+  );
   const own = foreign.find(({ address }) => address === members[0]?.peerAddress);
   const remedy =
     own === undefined
@@ -66,9 +70,22 @@ export function seedNotes(
   if (members.length <= 1) return refusals;
   return [
     ...missingNotes(nodes, members),
-    ...foreignNotes(seedsWith(["other-cluster"], nodes), members),
+    ...foreignNotes(
+      seedsWith(["other-cluster"], nodes).filter((seed) => !isAloneBeside(seed, members)),
+      members,
+    ),
     ...refusals,
   ];
+}
+
+/** Whether the cluster is one node, or all on one machine that is not the seed's. */
+function isAloneBeside({ address }: Seed, members: readonly MemberAddress[]): boolean {
+  const hostOf = (peer: string): string => numericHost(hostOfAddress(peer));
+  const host = hostOf(members[0]?.peerAddress ?? "");
+  return (
+    members.length <= 1 ||
+    (host !== hostOf(address) && members.every(({ peerAddress }) => hostOf(peerAddress) === host))
+  );
 }
 
 /** The address of a member that is down is left to the finding `node-down`. */
@@ -95,7 +112,8 @@ function foreignNotes(seeds: readonly Seed[], members: readonly MemberAddress[])
   const remedy =
     "If that cluster is meant to be separate, remove its addresses from `seeds`. To make a node of it a member of " +
     "this one, stop its writers and run `hutch snapshot save DIRECTORY` on it, stop it, move its data directory " +
-    `away, start it with \`--seeds ${own.join()}\`, and run \`hutch snapshot restore DIRECTORY\`.`;
+    `away, start it with \`--seeds ${own.join()}\`, and run \`hutch snapshot restore DIRECTORY\`. ` +
+    "If that cluster is the one to keep, leave its nodes alone, and move those of this one to it in the same way.";
   return [{ code: "foreign-seed", nodes: namesOf(seeds), message: foreignText(seeds), remedy }];
 }
 

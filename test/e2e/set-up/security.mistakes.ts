@@ -157,4 +157,42 @@ export const MISTAKES: readonly Mistake[] = [
       await expectNothingFound(n1);
     },
   },
+  {
+    title: "one node lacks its data centre, and restarts with another weight",
+    async run(site) {
+      const machines = site.machines(3, { dc: "fra" });
+      const [n1, , n3] = machines as [Machine, Machine, Machine];
+      n3.settings["dc"] = undefined;
+      await Promise.all(machines.map((each) => each.start({ seeds: seedsOf(machines) })));
+      await site.settled(machines);
+      await site.write(n1);
+      const { text } = await diagnosis(n1, "note dc-doubtful");
+      const follow = async (advice: string) => {
+        await succeeds(n1, advised(advice, "hutch layout stage"));
+        await succeeds(n1, [...advised(advice, "hutch layout apply"), "--yes"]);
+        await site.settled(machines);
+      };
+      await follow(text);
+      await n3.restart({ dc: "fra", weight: "2" });
+      await site.settled(machines);
+      await follow(await n3.logged(/weight_differs_from_layout/));
+      await n3.restart();
+      await site.expectOneCluster(machines);
+      expect(await n3.log()).not.toContain("differs_from_layout");
+      await expectNothingFound(n1);
+    },
+  },
+  {
+    title: "the nodes have joins=stage, and nobody applies a join",
+    async run(site) {
+      const n1 = await site.machine("n1", { joins: "stage" }).start();
+      await site.write(n1);
+      const n2 = site.machine("n2").launch({ seeds: n1.peer, joins: "stage" });
+      const { text } = await diagnosis(n1, "note join-staged", /join of n2/);
+      await succeeds(n1, advised(text, "hutch layout"));
+      await succeeds(n1, [...advised(text, "hutch layout apply"), "--yes"]);
+      await site.expectOneCluster([n1, n2]);
+      expect((await n1.hutch(["doctor"])).stdout).not.toContain("join-staged");
+    },
+  },
 ];

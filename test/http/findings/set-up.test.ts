@@ -4,7 +4,7 @@ import { type FindingsReport, NOTE_CODES } from "../../../src/administration/fin
 import { authorityNotes } from "../../../src/http/findings/certificate-findings.ts";
 import { differenceFindings } from "../../../src/http/findings/difference-findings.ts";
 import { downRemedy } from "../../../src/http/findings/down-causes.ts";
-import { memberNotes } from "../../../src/http/findings/member-notes.ts";
+import { memberNotes, stagedJoinNotes } from "../../../src/http/findings/member-notes.ts";
 import { networkFindings } from "../../../src/http/findings/network-findings.ts";
 import { seedFindings, seedNotes } from "../../../src/http/findings/seed-findings.ts";
 import { settingNotes, voteFindings } from "../../../src/http/findings/setting-notes.ts";
@@ -133,20 +133,50 @@ describe("notes", () => {
     },
   );
 
+  test.each([
+    ["fra fra dc1", ["n3"]],
+    ["eu-west EUwest eu-west", ["n2"]],
+    ["dc2 dc2 dc1", []],
+    ["dc1 dc1 fra", []],
+    ["fra fra ams", []],
+    ["fra dc1", []],
+  ])("of the data centres %s, those of %p are doubtful", (dcs, doubtful) => {
+    const all = dcs.split(" ").map((dc, at) => ({ ...members(3)[at]!, dc }));
+    expect(memberNotes([], all).flatMap(({ nodes }) => nodes)).toEqual(doubtful);
+  });
+
+  test("the nodes of one machine get a finding for a foreign seed on another", () => {
+    const cores = [7101, 7102].map((port) => ({ name: `n${port}`, peerAddress: `m1:${port}` }));
+    const countsFor = (address: string) => {
+      const nodes = [node("n7101", { knocks: [{ address, outcome: "other-cluster" }] })];
+      return [seedFindings(nodes, cores).length, seedNotes(nodes, cores).length];
+    };
+    expect(countsFor("m2:7101")).toEqual([1, 0]);
+    expect(countsFor("m1:8101")).toEqual([0, 1]);
+  });
+
   test("1,000 nodes give one short note for each code", () => {
     const nodes = members(1000).map(({ name }) => ({
-      ...withSettings(name, { "key-bytes-max": name }),
+      ...withSettings(name, { "key-bytes-max": name, joins: "stage" }),
       seedCount: 0,
       certificates: [{ setting: "peer-cert" }],
       earlyReplacements: [{ name: `new-${name}`, replaces: name }],
       knocks: ["other-cluster", "other-name"].map((outcome) => ({ address: name, outcome })),
     }));
-    const all = members(1000).map((member) => ({ ...member, clientAddress: "balancer:7001" }));
+    const all = members(1000).map((member, at) => ({
+      ...member,
+      clientAddress: "balancer:7001",
+      dc: at < 400 ? "dc1" : "fra",
+    }));
     const notes = [
       ...seedNotes(nodes, all),
       ...settingNotes(nodes),
       ...memberNotes(nodes, all),
       ...authorityNotes(nodes),
+      ...stagedJoinNotes(
+        nodes,
+        all.map(({ name }) => name),
+      ),
     ];
     expect(notes.map(({ code }) => code)).toEqual([...NOTE_CODES]);
     for (const { message } of notes) expect(message.length).toBeLessThan(240);

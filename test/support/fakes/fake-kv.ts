@@ -590,6 +590,7 @@ export class FakeAdmin implements AdminApi {
     lossAdvice: () => undefined,
     members: () => [],
     namesakes: () => [],
+    stagedJoins: () => [],
     partitionsShortOfVotes: () => 0,
     stopCheck: (nodes) => ({
       neighbours: () => new Set(),

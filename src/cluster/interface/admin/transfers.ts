@@ -64,11 +64,17 @@ export class Transfers {
 
   members(): readonly MemberAddress[] {
     const { view } = this.#node;
-    return view.layout.members.map(({ id, peerAddress }) => ({
+    return view.layout.members.map(({ id, peerAddress, zone }) => ({
       name: view.nameOf(id),
+      dc: zone.dc,
       peerAddress: view.addressOf(id) ?? peerAddress,
       clientAddress: view.members.get(id)?.record.clientAddress ?? "",
     }));
+  }
+
+  stagedJoins(): readonly string[] {
+    const changes = [...this.#node.view.state.staged.values()];
+    return changes.flatMap((change) => (change.kind === "join" ? change.member.name : []));
   }
 
   namesakes(): readonly Namesakes[] {
