@@ -10,7 +10,12 @@ export function memberNotes(
   nodes: readonly CheckedNode[],
   members: readonly MemberAddress[],
 ): Note[] {
-  return [...clientAddressNotes(members), ...replacementNotes(nodes), ...dcNotes(members)];
+  return [
+    ...clientAddressNotes(members),
+    ...peerPortNotes(members),
+    ...replacementNotes(nodes),
+    ...dcNotes(members),
+  ];
 }
 
 function clientAddressNotes(members: readonly MemberAddress[]): Note[] {
@@ -24,6 +29,18 @@ function clientAddressNotes(members: readonly MemberAddress[]): Note[] {
   const remedy =
     "Unless that is a load balancer, set `advertise-client` of each node to its own address, or remove the setting, " +
     "and restart the changed ones one at a time.";
+  return [{ code: "client-address-shared", nodes, message, remedy }];
+}
+
+function peerPortNotes(members: readonly MemberAddress[]): Note[] {
+  const nodes = namesOf(
+    members.filter(({ clientAddress, peerAddress }) => clientAddress === peerAddress),
+  );
+  if (nodes.length === 0) return [];
+  const message = `Clients and other nodes are given the same address for ${listed(nodes)}, but they need two ports.`;
+  const remedy =
+    "`advertise` must lead to the port of `peer`, and `advertise-client` to that of `listen`. " +
+    "Correct the wrong one, and restart the changed nodes one at a time.";
   return [{ code: "client-address-shared", nodes, message, remedy }];
 }
 

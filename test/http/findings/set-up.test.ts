@@ -145,6 +145,13 @@ describe("notes", () => {
     expect(memberNotes([], all).flatMap(({ nodes }) => nodes)).toEqual(doubtful);
   });
 
+  test("a client address that is the peer address gets a note", () => {
+    const all = members(2)
+      .map((member) => ({ ...member, clientAddress: "m2:7101" }))
+      .slice(1);
+    expect(memberNotes([], all)).toMatchObject([{ code: "client-address-shared", nodes: ["n2"] }]);
+  });
+
   test("the nodes of one machine get a finding for a foreign seed on another", () => {
     const cores = [7101, 7102].map((port) => ({ name: `n${port}`, peerAddress: `m1:${port}` }));
     const countsFor = (address: string) => {
