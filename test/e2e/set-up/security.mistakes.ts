@@ -4,7 +4,7 @@ import { appendFileSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeAuthority } from "../../../src/cli/cluster/certificates.ts";
 import { testTls } from "../../support/test-certificates.ts";
-import { advised, diagnosis, expectNothingFound, succeeds } from "./doctor.ts";
+import { advised, diagnosis, expectNothingFound, settingsIn, succeeds } from "./doctor.ts";
 import type { Machine, Settings } from "./machine.ts";
 import type { Mistake } from "./mistake.ts";
 import { type Site, seedsOf } from "./site.ts";
@@ -125,6 +125,22 @@ export const MISTAKES: readonly Mistake[] = [
       await n4.start({ seeds: n1.peer });
       await site.settled([n1, n2, n4]);
       await n4.restart({ seeds: undefined });
+      await site.expectOneCluster([n1, n2, n4]);
+    },
+  },
+  {
+    title: "a former replacement loses its data, and still has --replace",
+    async run(site) {
+      const [n1, n2, n3] = (await site.cluster(3)) as [Machine, Machine, Machine];
+      await site.write(n1);
+      await n3.stop("SIGKILL");
+      const n4 = await site.machine("n4").start({ seeds: n1.peer, replace: "n3" });
+      await site.settled([n1, n2, n4]);
+      await n4.stop();
+      n4.moveDataAway();
+      const refusal = await n4.launch().logged(/no member is called "n3"/);
+      expect(await n4.process.exited).toBe(78);
+      await n4.start(settingsIn(advised(refusal, "--replace")));
       await site.expectOneCluster([n1, n2, n4]);
     },
   },

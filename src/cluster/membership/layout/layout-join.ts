@@ -315,7 +315,7 @@ export function nameTaken(
     return new HutchError(
       "duplicate-node-id",
       `Cannot let the node in: another one is called "${name}"${isElsewhere ? ", and is up" : ""}; ` +
-        `give this one a name of its own with --node-id ${replaces || "NAME"}`,
+        namesakeAdvice(name, replaces, view),
     );
   return new HutchError(
     "duplicate-node-id",
@@ -324,6 +324,23 @@ export function nameTaken(
       `one node cannot be given a flag, as in a StatefulSet, run \`hutch remove ${name} --force\` ` +
       "and start this node again",
   );
+}
+
+/** A `--replace` that names no member may be left from the node's first start, before it lost its data. */
+function namesakeAdvice(
+  name: string,
+  replaces: string,
+  view: LocalNode["view"] | undefined,
+): string {
+  const isStale =
+    replaces !== "" &&
+    view?.layout.members.every(
+      (member) => ![member.id, member.name, view.nameOf(member.id)].includes(replaces),
+    );
+  return isStale
+    ? `no member is called "${replaces}"; if this node is "${name}" and has lost its data, start it with ` +
+        `\`--replace ${name}\`; otherwise give it a name of its own with --node-id NAME, and correct --replace`
+    : `give this one a name of its own with --node-id ${replaces || "NAME"}`;
 }
 
 /** Errors that a retry cannot fix. */
