@@ -10,6 +10,7 @@ export const FINDING_CODES = [
   "node-too-old",
   "name-shared",
   "foreign-seed",
+  "former-cluster",
   "removal-pending",
   "removal-blocked",
   "join-waits",

@@ -6,7 +6,7 @@
  *   member          the member that is expected there; at a seed, any other node of this cluster
  *   other-member    another node of this cluster than the expected one
  *   this-node       the address leads to the knocking node itself
- *   other-cluster   a node of another cluster with the same name
+ *   other-cluster   a node of another cluster with the same name, or a copy of the knocking node
  *   other-name      a node with another `cluster` setting
  *   other-key       a node with another cluster key, or only one side has a key. A key also covers the name of the
  *                   cluster and the address that was called, so those may differ instead
@@ -40,6 +40,14 @@ export interface KnockResult {
   readonly outcome: KnockOutcome;
   /** The id of the node of this cluster that has responded. */
   readonly responderId?: string;
+}
+
+export interface KnockFacts {
+  readonly knocks: KnockResult[];
+  /** The seeds besides the node's own address. */
+  readonly seedCount: number;
+  /** The address of a node of another cluster, which has a member with this node's name and address. */
+  readonly expectedBy?: string;
 }
 
 /** How a node that is a cluster of its own joins another one with its keys. The start, the log and a finding say it. */

@@ -95,7 +95,7 @@ export class ClusterNode {
     node.data.state.afterDamage(LAYOUT, () => saveLayouts(node.store, layouts.current));
     node.data.state.afterDamage(BUCKETS, () => healBucketTable(node, buckets));
     this.healer = new Healer(node, new Restorer(node, antiEntropy));
-    this.others = new OtherNodes(node, membership.gossip, membership.addresses);
+    this.others = new OtherNodes(node, membership);
     this.strain = new Strain(node, membership.delay);
     this.cursors = new SharedCursors(node);
     this.scripts = new SharedScripts(node);

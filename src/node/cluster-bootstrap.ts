@@ -90,6 +90,7 @@ export class ClusterBootstrap implements PeerHandler {
       nameOf,
       isDuplicate: (node, incarnation) =>
         this.#cluster?.membership.duplicates.isDuplicate(node, incarnation) ?? false,
+      onKnock: (theirs) => this.#cluster?.membership.addresses.noteKnock(theirs),
       isHidden: () => this.#isUnchecked,
       onInbound: () => this.#cluster?.membership.guard.check(),
       stages,

@@ -44,6 +44,12 @@ export const FORMING: readonly PlantedBug[] = [
     [GUARD, "=== numeric(member.peerAddress)", '!== ""'],
   ),
   bugOfTest(
+    "unheard-namesake-is-up",
+    "A member that was not heard since the start counts as running elsewhere.",
+    ["forming", "emptyMovedMemberAsksRestartedOne"],
+    ["cluster/membership/layout/layout-join", "view.incarnationOf(namesake) > 0", "true"],
+  ),
+  bugOfTest(
     "newcomer-keeps-old-address",
     "A node that is in no layout never gets the new record of a member.",
     ["forming", "correctedAddress"],

@@ -11,11 +11,11 @@ import { messageOf } from "../../base/errors.ts";
 import { LinkMismatchError, LinkRefusedError, type PeerAddress } from "../../ports/transport.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
-import { knockAnonymously } from "../peers/peer-knock.ts";
+import { ANONYMOUS, knockAnonymously } from "../peers/peer-knock.ts";
 import type { Hello } from "../peers/peer-protocol.ts";
 import { hasCluster } from "../peers/peer-refusal.ts";
 
-type NodeParts = NodeWith<"id" | "identity" | "config" | "clock" | "logger" | "view">;
+type NodeParts = NodeWith<"id" | "identity" | "config" | "clock" | "logger" | "ports" | "view">;
 
 /** The survey covers this many seeds, and this many members. The others show once these are fixed. */
 export const ADDRESSES_MAX = 8;
@@ -51,6 +51,8 @@ export class AddressSurvey {
   readonly #peers: PeerClient;
   /** Only the addresses of the last targets. */
   #knocks = new Map<PeerAddress, Knock>();
+  /** The marks of the running knocks that have not arrived at this process. */
+  readonly #marks = new Set<number>();
 
   constructor(node: NodeParts, peers: PeerClient) {
     this.#node = node;
@@ -75,6 +77,10 @@ export class AddressSurvey {
       const heard = this.#knocks.get(target.address)?.heard ?? "silent";
       return { ...target, ...this.#judge(heard, target) };
     });
+  }
+
+  noteKnock({ nodeId, incarnation }: Hello): void {
+    if (nodeId === ANONYMOUS) this.#marks.delete(incarnation);
   }
 
   #targets(): Target[] {
@@ -113,13 +119,22 @@ export class AddressSurvey {
   }
 
   async #listenAt(address: PeerAddress): Promise<Knock["heard"]> {
+    const { id, ports } = this.#node;
+    const mark = ports.random.u32();
+    this.#marks.add(mark);
     try {
-      return (await knockAnonymously(this.#peers.options, address, KNOCK_TIMEOUT_MS)).hello;
+      const { hello } = await knockAnonymously(this.#peers.options, address, KNOCK_TIMEOUT_MS, {
+        mark,
+      });
+      // A copy of a single node's directory, as in a machine image, has its ids, but is a cluster of its own.
+      return hello.nodeId === id && this.#marks.has(mark) ? "other-cluster" : hello;
     } catch (thrown) {
       this.#node.logger.debug("knock_failed", { address, reason: messageOf(thrown) });
       if (thrown instanceof LinkMismatchError) return thrown.mismatch;
       const status = thrown instanceof LinkRefusedError ? thrown.status : 0;
       return OUTCOME_BY_STATUS[status] ?? "silent";
+    } finally {
+      this.#marks.delete(mark);
     }
   }
 

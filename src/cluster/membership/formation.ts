@@ -119,7 +119,7 @@ export class Formation {
 
   /**
    * Resolves when this node has discovered or founded a cluster. Rejects with `duplicate-node-id`.
-   * @param onSeedsMissing called after each round in which a seed did not respond
+   * @param onSeedsMissing called after each round in which a seed did not respond, or the first one is overdue
    */
   async find(onSeedsMissing?: () => void): Promise<FormedCluster> {
     const { clock, logger } = this.peers.options;
@@ -160,7 +160,7 @@ export class Formation {
     const fresh = ofSeeds.flatMap(({ of }) => (of.kind === "fresh" ? [of.member] : []));
     const answered = fresh.filter(({ id }) => id !== self.id).length;
     const missing = answers.find((answer) => typeof answer === "string");
-    if (missing !== undefined) onSeedsMissing?.();
+    if (missing !== undefined || round >= FOUNDING_ROUNDS) onSeedsMissing?.();
     const [first] = answers;
     if (typeof first === "object") this.isFirstSeed = first.id === self.id;
     const obstacle =

@@ -6,7 +6,7 @@
  *                                                         --> the node stops
  *
  * Anyone can send a datagram, so only the response to the node's own knock counts. A node that has ever had another
- * member is no such mistake, and never knocks.
+ * member keeps running, because its cluster may be the wanted one. It logs an error, and `hutch doctor` has a finding.
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -23,7 +23,9 @@ type NodeParts = NodeWith<"identity" | "config" | "clock" | "logger" | "events" 
 const KNOCK_TIMEOUT_MS = 1000;
 /** The pause after a knock, which doubles each time. Datagrams in between prompt none. */
 const PAUSE_MS_MIN = 500;
-export const PAUSE_MS_MAX = 10_000;
+const PAUSE_MS_MAX = 10_000;
+/** The finding ends this long after the other cluster has stopped. */
+const REMEMBERED_MS = 60_000;
 
 export class LostDirectoryGuard {
   readonly #node: NodeParts;
@@ -31,13 +33,20 @@ export class LostDirectoryGuard {
   /** Infinite while a knock runs. */
   #nextMs = -Infinity;
   #pauseMs = PAUSE_MS_MIN;
+  #last: { readonly address: PeerAddress; readonly atMs: number } | undefined;
 
   constructor(node: NodeParts, ports: ConnectionPorts) {
     this.#node = node;
     this.#ports = ports;
     node.events.foreignDatagram.on((from) => {
-      if (this.#wasAlwaysAlone() && node.clock.monoMs() >= this.#nextMs) void this.#check(from);
+      if (node.clock.monoMs() >= this.#nextMs) void this.#check(from);
     });
+  }
+
+  /** The address of a node of another cluster that has lately had this node as a member. */
+  get expectedBy(): PeerAddress | undefined {
+    const ageMs = this.#node.clock.monoMs() - (this.#last?.atMs ?? -Infinity);
+    return ageMs < REMEMBERED_MS ? this.#last?.address : undefined;
   }
 
   #wasAlwaysAlone(): boolean {
@@ -49,8 +58,12 @@ export class LostDirectoryGuard {
     const { clock, events, logger } = this.#node;
     this.#nextMs = Infinity;
     try {
-      if ((await this.#isListedAt(address)) && this.#wasAlwaysAlone())
-        return events.failed.tell(this.#refusal(address));
+      if (await this.#isListedAt(address)) {
+        if (this.#wasAlwaysAlone()) return events.failed.tell(this.#refusal(address));
+        if (this.expectedBy === undefined)
+          logger.error("expected_by_another_cluster", { address, want: "see `hutch doctor`" });
+        this.#last = { address, atMs: clock.monoMs() };
+      }
     } catch (thrown) {
       // A later datagram prompts the next knock.
       logger.debug("knock_failed", { address, reason: messageOf(thrown) });
@@ -68,7 +81,7 @@ export class LostDirectoryGuard {
       return false;
     // The successor of its namesake is sent the layouts. The request stages nothing.
     const { of, namesakeAddress } = await askToJoin(
-      (message) => knockAnonymously(this.#ports, address, KNOCK_TIMEOUT_MS, message),
+      (message) => knockAnonymously(this.#ports, address, KNOCK_TIMEOUT_MS, { message }),
       { member, replaces: member.name, isClaiming: false },
     );
     if (of.kind === "fresh") return false;

@@ -66,15 +66,15 @@ export async function knock(
 
 /**
  * Knocks as a node without an id and without a cluster. A node of any cluster with this one's name responds. A knock
- * under this node's own id could end a copy of it.
+ * under this node's own id could end a copy of it. The hello has `mark` as its incarnation.
  */
 export function knockAnonymously(
   ports: ConnectionPorts,
   address: PeerAddress,
   timeoutMs: number,
-  message: KnockMessage = EMPTY_KNOCK,
+  { message = EMPTY_KNOCK, mark = 0 }: { message?: KnockMessage; mark?: number } = {},
 ): Promise<KnockAnswer> {
-  const nobody = { nodeId: ANONYMOUS, incarnation: 0, clusterId: NO_CLUSTER };
+  const nobody = { nodeId: ANONYMOUS, incarnation: mark, clusterId: NO_CLUSTER };
   const hello = (): Hello => ({ ...ports.hello(), ...nobody });
   return knock({ ...ports, hello }, address, message, timeoutMs);
 }

@@ -46,6 +46,8 @@ export interface PeerServerOptions extends Pick<
   nameOf?(node: NodeId): string | undefined;
   /** Is another process alive that has this node id? The incarnation tells them apart. */
   isDuplicate?(node: NodeId, incarnation: number): boolean;
+  /** Called with the hello of each knock that is accepted. */
+  onKnock?(hello: Hello): void;
   /** While this is true every link is refused with 503, so that no other node sees our hello. */
   isHidden?(): boolean;
   readonly stages: Stages;
@@ -91,6 +93,7 @@ export class PeerServer {
     const refusal = hello === undefined ? BAD_HELLO : this.refusalFor(hello, certified);
     if (hello === undefined || refusal !== undefined)
       return this.refuse(refusal ?? BAD_HELLO, hello, from);
+    if (hello.purpose === "knock") this.options.onKnock?.(hello);
     return {
       kind: "accepted",
       hello: encodeHello(this.options.hello()),

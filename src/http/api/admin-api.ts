@@ -2,7 +2,7 @@
  * The interface that the REST API needs from a node apart from keys: its views of the cluster, its
  * storage, its jobs.
  */
-import type { KnockResult } from "../../administration/knocks.ts";
+import type { KnockFacts } from "../../administration/knocks.ts";
 import type { NodeTrouble } from "../../base/node-trouble.ts";
 import type { MetricsForm } from "../../base/telemetry/exposition.ts";
 import type {
@@ -116,8 +116,7 @@ export interface OtherNodesApi {
   uncallable(): UncallableNode[];
   /** Knocks at the seeds and at the members that are down. It is paced, and waits half a second at most. */
   knock?(isSurveyed: boolean): Promise<void>;
-  /** The results of those knocks, and the number of seeds besides this node. */
-  knockFacts?(): { knocks: KnockResult[]; seedCount: number };
+  knockFacts?(): KnockFacts;
   network?(): NetworkFacts;
   /** Registers the handler for requests that other nodes forward to this one. */
   onPassed(answer: (request: PassedRequest) => Promise<PassedAnswer>): void;

@@ -11,7 +11,12 @@ import { pointFindings } from "./point-findings.ts";
 import { type CheckedNode, namesOf } from "./rule-parts.ts";
 import type { LossAdvice } from "./down-causes.ts";
 import { type UncheckedNode, uncheckedFindings } from "./down-findings.ts";
-import { joinFindings, pastRemovalFindings, removalFindings } from "./member-findings.ts";
+import {
+  formerClusterFindings,
+  joinFindings,
+  pastRemovalFindings,
+  removalFindings,
+} from "./member-findings.ts";
 import { clockFindings } from "./clock-findings.ts";
 import { differenceFindings, groupsOf } from "./difference-findings.ts";
 import { certificateFindings } from "./certificate-findings.ts";
@@ -53,6 +58,7 @@ export function findingsOf(
     ...memoryFindings(checked),
     ...openFileFindings(checked),
     ...refusalFindings(checked, spaceAdvice),
+    ...formerClusterFindings(checked),
     ...joinFindings(checked),
     ...snapshotFindings(checked),
     ...pauseFindings(checked),

@@ -16,6 +16,19 @@ export function nameFindings(shared: readonly Namesakes[]): Finding[] {
   );
 }
 
+export function formerClusterFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const remedy =
+    "If this cluster began on empty data directories by mistake, stop its writers and run " +
+    "`hutch snapshot save DIRECTORY`. Then stop all its nodes, start each on its former data directory, and run " +
+    "`hutch snapshot restore DIRECTORY`. If the other cluster is obsolete, stop its nodes, and this ends in a minute.";
+  return about(
+    nodes.filter(({ expectedBy }) => expectedBy !== undefined),
+    { code: "former-cluster", severity: "problem", remedy },
+    (names, { expectedBy }) =>
+      `Another cluster, with a node at ${expectedBy}, still has ${names} as members at the same addresses.`,
+  );
+}
+
 export function joinFindings(nodes: readonly CheckedNode[]): Finding[] {
   const waiting = nodes.flatMap(({ waitingJoins = [] }) => waitingJoins);
   return about(

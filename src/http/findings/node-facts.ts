@@ -114,6 +114,10 @@ export const NODE_FACTS = z.object({
     .optional()
     .describe("nodes that are heard by gossip, but cannot be called at their advertised address"),
   seedCount: z.number().optional().describe("the seeds besides the node's own address"),
+  expectedBy: z
+    .string()
+    .optional()
+    .describe("a node of another cluster that has a member with this node's name and address"),
   knocks: z
     .array(
       z.object({

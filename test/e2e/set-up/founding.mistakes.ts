@@ -2,6 +2,7 @@
 import { expect } from "bun:test";
 import { renameSync } from "node:fs";
 import { freePort } from "../../harness/free-port.ts";
+import { lackingLoopbackAddresses } from "../../harness/skips.ts";
 import { advised, diagnosis, settingsIn } from "./doctor.ts";
 import type { Machine } from "./machine.ts";
 import type { Mistake } from "./mistake.ts";
@@ -62,6 +63,10 @@ export const MISTAKES: readonly Mistake[] = [
         own.launch({ seeds: seedsOf(machines.filter((each) => each !== own)) });
       for (const machine of machines)
         await machine.logged(/give all nodes one list of seeds, in the same order/);
+      // `install.sh` goes on to the next machine after these words.
+      expect(await (await fetch(`${machines[0]!.url}/readyz`)).text()).toContain(
+        "waits for its seeds",
+      );
       const seeds = String(machines[0]!.settings.seeds);
       await Promise.all(machines.map((each) => each.restart({ seeds })));
       await site.expectOneCluster(machines);
@@ -69,6 +74,7 @@ export const MISTAKES: readonly Mistake[] = [
   },
   {
     title: "each machine advertises localhost",
+    whyNot: lackingLoopbackAddresses(),
     async run(site) {
       const port = freePort();
       const machines = [2, 3, 4].map((host, at) =>
@@ -85,6 +91,7 @@ export const MISTAKES: readonly Mistake[] = [
   },
   {
     title: "a single node with a wildcard address gets a second",
+    whyNot: lackingLoopbackAddresses(),
     async run(site) {
       // As on two machines, the wildcard leads n2 to itself.
       const port = freePort();

@@ -9,6 +9,8 @@ import type { Site } from "./site.ts";
 
 export interface Mistake {
   readonly title: string;
+  /** Why this machine cannot run the row. */
+  readonly whyNot?: string | undefined;
   run(site: Site): Promise<void>;
 }
 

@@ -1,6 +1,7 @@
 /** The table of set-up mistakes (`mistake.ts`). */
-import { describe, test } from "bun:test";
+import { describe } from "bun:test";
 import { withDirectory } from "../../harness/node-process.ts";
+import { testUnless } from "../../harness/skips.ts";
 import type { Mistake } from "./mistake.ts";
 import { Site } from "./site.ts";
 
@@ -9,7 +10,8 @@ const ROW_MS_MAX = 300_000;
 for (const file of [...new Bun.Glob("*.mistakes.ts").scanSync(import.meta.dir)].sort()) {
   const { MISTAKES }: { MISTAKES: readonly Mistake[] } = await import(`./${file}`);
   describe(file.replace(".mistakes.ts", ""), () => {
-    for (const mistake of MISTAKES) test(mistake.title, () => run(mistake), ROW_MS_MAX);
+    for (const mistake of MISTAKES)
+      testUnless(mistake.whyNot)(mistake.title, () => run(mistake), ROW_MS_MAX);
   });
 }
 

@@ -1,5 +1,6 @@
 /** Seeds that belong to another cluster, and a member without seeds. */
 import { expect } from "bun:test";
+import { cpSync, renameSync } from "node:fs";
 import { advised, diagnosis, expectNothingFound, settingsIn, succeeds } from "./doctor.ts";
 import type { Machine, Settings } from "./machine.ts";
 import type { Mistake } from "./mistake.ts";
@@ -25,12 +26,58 @@ export const MISTAKES: readonly Mistake[] = [
       await Promise.all(machines.map((machine) => machine.restart({ seeds: seedsOf(machines) })));
       const [first, ...others] = machines;
       for (const machine of others) {
+        expect(await machine.process.until("how to join it")).toContain(`seeds ${first!.peer}`);
+        expect(await machine.logged(/seed_of_another_cluster/)).toContain("hutch snapshot save");
         const { text, exitCode } = await diagnosis(machine, "problem foreign-seed");
         expect([text, exitCode]).toEqual([expect.stringContaining(first!.peer), 1]);
         await joinWithKeys(machine, text);
       }
       await site.expectOneCluster(machines);
       await expectNothingFound(first!);
+    },
+  },
+  {
+    title: "two machines start from an image of a single node",
+    async run(site) {
+      const machines = site.machines(2);
+      const [n1, n2] = machines;
+      // The node reaches itself at this seed, which is no copy.
+      await site.write(await n1!.start({ seeds: n1!.peer.replace("127.0.0.1", "localhost") }));
+      await expectNothingFound(n1!);
+      await n1!.stop();
+      cpSync(n1!.dataDir, n2!.dataDir, { recursive: true });
+      await Promise.all(machines.map((machine) => machine.start({ seeds: seedsOf(machines) })));
+      for (const machine of machines) await site.write(machine);
+      await diagnosis(n1!, "problem foreign-seed");
+      await joinWithKeys(n2!, (await diagnosis(n2!, "problem foreign-seed")).text);
+      await site.expectOneCluster(machines);
+      await expectNothingFound(n1!);
+    },
+  },
+  {
+    title: "both seeds start without their volumes",
+    async run(site) {
+      const machines = site.machines(3);
+      const seeds = machines.slice(0, 2);
+      await Promise.all(machines.map((machine) => machine.start({ seeds: seedsOf(seeds) })));
+      await site.settled(machines);
+      await site.write(machines[2]!);
+      await Promise.all(seeds.map((machine) => machine.stop()));
+      const volumes = seeds.map((machine) => machine.moveDataAway());
+      await Promise.all(seeds.map((machine) => machine.start()));
+      await site.write(seeds[0]!);
+      const { text, exitCode } = await diagnosis(seeds[0]!, "problem former-cluster");
+      expect(exitCode).toBe(1);
+      await succeeds(seeds[0]!, advised(text, "hutch snapshot save"));
+      for (const [at, machine] of seeds.entries()) {
+        await machine.stop();
+        machine.moveDataAway();
+        renameSync(volumes[at]!, machine.dataDir);
+      }
+      await Promise.all(seeds.map((machine) => machine.start()));
+      await site.settled(machines);
+      await succeeds(seeds[0]!, [...advised(text, "hutch snapshot restore"), "--yes"]);
+      await site.expectOneCluster(machines);
     },
   },
   {

@@ -132,6 +132,7 @@ describe("rules", () => {
         tokens: `t${at}`,
         settings: { fsync: "os" },
         knocks: [{ address: `10.0.0.2:${at}`, outcome: "other-cluster" }],
+        expectedBy: `10.0.0.3:${at}`,
         groupableBuckets: [`b${at}`],
         ...(at === 0 && { removeDeadAfterMs: HOUR }),
         lastBackupMs: 0,

@@ -197,6 +197,18 @@ export function strangerAtFormerAddress(seed: number) {
   expect(put(cluster, 0, "k", "1").status).toBe(204);
 }
 
+/** The layouts keep the first address of a member, and a node that has just started knows no other. */
+export function emptyMovedMemberAsksRestartedOne(seed: number) {
+  const cluster = new SimCluster(`moved member ${seed}`, { nodes: 2 }).form();
+  cluster.world.network.point("moved:7102", cluster.peerAddress(1));
+  cluster.configs[1] = { ...cluster.configs[1]!, advertise: "moved:7102" };
+  emptyDisk(cluster, 1);
+  cluster.crash(0);
+  for (const node of [0, 1]) startAgain(cluster, node);
+  cluster.world.run(2000);
+  expect(messageOf(cluster.endings.get(1))).toContain("--replace n2");
+}
+
 export function correctedAddress(seed: number) {
   const flags = { advertise: "0.0.0.0:7999" };
   const cluster = new SimCluster(`corrected address ${seed}`, { nodes: 1, seeds: [] });
@@ -221,6 +233,7 @@ export const SCENARIOS = [
   emptyFirstSeedAmongStartingMembers,
   emptyDirectoryWithoutSeeds,
   strangerAtFormerAddress,
+  emptyMovedMemberAsksRestartedOne,
   correctedAddress,
 ];
 

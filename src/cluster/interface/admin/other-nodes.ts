@@ -25,9 +25,8 @@ import type {
   SurveyedNode,
   UncallableNode,
 } from "../../../administration/findings.ts";
-import type { KnockResult } from "../../../administration/knocks.ts";
-import type { AddressSurvey } from "../../membership/address-survey.ts";
-import type { GossipService } from "../../membership/gossip-service.ts";
+import type { KnockFacts } from "../../../administration/knocks.ts";
+import type { NodeMembership } from "../../membership/node-membership.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import { type Topics, ask } from "../../peers/topics.ts";
@@ -61,8 +60,7 @@ export class OtherNodes {
     pass: async (body) => PASSED_ANSWER.encode(await this.#answer(PASSED_REQUEST.decode(body))),
   };
   readonly #node: NodeParts;
-  readonly #gossip: GossipService;
-  readonly #addresses: AddressSurvey;
+  readonly #membership: NodeMembership;
   /** The running surveys by target, which concurrent callers share. */
   readonly #surveys = new Map<string, Promise<readonly SurveyedNode[]>>();
   /** By target. The targets are constants of the program. */
@@ -71,28 +69,33 @@ export class OtherNodes {
     throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
   };
 
-  constructor(node: NodeParts, gossip: GossipService, addresses: AddressSurvey) {
-    this.#addresses = addresses;
+  constructor(node: NodeParts, membership: NodeMembership) {
     this.#node = node;
-    this.#gossip = gossip;
+    this.#membership = membership;
   }
 
   /** The nodes that this one hears by gossip, and cannot call. */
   uncallable(): UncallableNode[] {
-    const records = this.#gossip.membership.uncallable();
+    const records = this.#membership.gossip.membership.uncallable();
     return records.map(({ name, peerAddress }) => ({ name, address: peerAddress }));
   }
 
   /** The survey of a large cluster has no time for its nodes to wait, so they report their previous knocks. */
   knock(isSurveyed: boolean): Promise<void> {
     const isLarge = this.#node.view.members.size > SURVEYED_PER_SECOND_MAX;
-    return isSurveyed && isLarge ? this.#addresses.refresh(0) : this.#addresses.refresh();
+    const { addresses } = this.#membership;
+    return isSurveyed && isLarge ? addresses.refresh(0) : addresses.refresh();
   }
 
-  knockFacts(): { knocks: KnockResult[]; seedCount: number } {
+  knockFacts(): KnockFacts {
     const { seeds, self } = this.#node.config;
-    const others = seeds.filter((seed) => seed !== self.peerAddress);
-    return { knocks: this.#addresses.results(), seedCount: others.length };
+    const knocks = this.#membership.addresses.results();
+    const own = knocks.filter(({ member, outcome }) => !member && outcome === "this-node");
+    const others = new Set(seeds).difference(
+      new Set([self.peerAddress, ...own.map(({ address }) => address)]),
+    );
+    const { expectedBy } = this.#membership.lostDirectory;
+    return { knocks, seedCount: others.size, ...(expectedBy && { expectedBy }) };
   }
 
   network(): NetworkFacts {

@@ -310,7 +310,11 @@ export function nameTaken(
   namesake: NodeId,
   view: LocalNode["view"] | undefined,
 ): HutchError {
-  const isElsewhere = view?.isUp(namesake) === true && view.addressOf(namesake) !== peerAddress;
+  // A member that was not heard yet counts as up, at the address that it had when it joined.
+  const isElsewhere =
+    view?.isUp(namesake) === true &&
+    view.incarnationOf(namesake) > 0 &&
+    view.addressOf(namesake) !== peerAddress;
   if (isElsewhere || replaces !== "")
     return new HutchError(
       "duplicate-node-id",
