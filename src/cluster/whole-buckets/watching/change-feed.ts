@@ -158,7 +158,8 @@ export class ChangeFeed implements RecordObserver {
 
   #expectUncollected({ prefix, since }: ChangesQuestion): void {
     const sinceMs = exposedSinceMs(since);
-    if (isCollectable(this.#node, sinceMs))
+    // A position without a time has no age.
+    if (sinceMs > 0 && isCollectable(this.#node, sinceMs))
       expectUncollected(this.#node, bucketOf(prefix), sinceMs);
   }
 
