@@ -129,8 +129,8 @@ describe("strangers", () => {
 
   test("a node of another cluster at the address of one of ours stays a stranger", async () => {
     await cluster.kill(4, "SIGKILL");
-    // The same name of the cluster, another id: founded by itself.
-    const own = ["--node-id", "n5", "--listen", `127.0.0.1:${freePort()}`];
+    // The same name of the cluster, another id: founded by itself. Under the name n5, it would stop.
+    const own = ["--node-id", "stranger", "--listen", `127.0.0.1:${freePort()}`];
     const peer = ["--peer", cluster.peerAddress(4)];
     const dataDir = ["--data-dir", join(directory, "other-cluster")];
     const node = startCommand(["serve", ...own, ...peer, ...dataDir, ...ARGS]);

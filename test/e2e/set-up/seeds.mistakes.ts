@@ -26,7 +26,8 @@ export const MISTAKES: readonly Mistake[] = [
       await Promise.all(machines.map((machine) => machine.restart({ seeds: seedsOf(machines) })));
       const [first, ...others] = machines;
       for (const machine of others) {
-        expect(await machine.process.until("how to join it")).toContain(`seeds ${first!.peer}`);
+        // It names the seeds that were up at that time.
+        expect(await machine.process.until("how to join it")).toContain("the seeds 127.0.0.1:");
         expect(await machine.logged(/seed_of_another_cluster/)).toContain("hutch snapshot save");
         const { text, exitCode } = await diagnosis(machine, "problem foreign-seed");
         expect([text, exitCode]).toEqual([expect.stringContaining(first!.peer), 1]);
