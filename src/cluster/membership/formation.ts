@@ -183,8 +183,18 @@ export class Formation {
     fresh: readonly LayoutMember[],
     round: number,
   ): Promise<string | undefined> {
-    const { seeds, self } = this.config;
-    const [first = ""] = seeds;
+    const { seeds, self, replaces } = this.config;
+    const [first] = seeds;
+    if (first === undefined)
+      return (
+        "this data directory has waited for seeds before, and now there are none; give them again, or move the " +
+        "directory away to start a cluster of one"
+      );
+    if (this.isFirstSeed && replaces !== "" && !this.directory.identity.isFormed)
+      return (
+        `no seed has a cluster in which to replace "${replaces}"; add a member of that cluster to seeds, or ` +
+        "remove replace to found an empty one"
+      );
     if (this.isFirstSeed) return addressObjection(this.peers.options, self, first, fresh);
     const reason = `${first}: the first seed has no cluster yet`;
     if (round < FOUNDING_ROUNDS) return reason;

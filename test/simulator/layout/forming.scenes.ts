@@ -130,6 +130,38 @@ export function eachListsTheOthers(seed: number) {
   }
 }
 
+const lastReasonOf = ({ world }: SimCluster) =>
+  world.log.findLast(({ node, event }) => node === "n1" && event === "waiting_for_cluster")?.fields[
+    "reason"
+  ];
+
+export function replacementsAmongThemselves(seed: number) {
+  const cluster = new SimCluster(`replacements ${seed}`, { nodes: 2 });
+  const right = cluster.configs[0]!;
+  cluster.configs[0] = { ...right, replace: "n1" };
+  for (const node of [0, 1]) cluster.start(node);
+  cluster.world.run(3000);
+  expect([foundersOf(cluster), lastReasonOf(cluster)]).toEqual([
+    [],
+    expect.stringContaining("remove replace"),
+  ]);
+  cluster.crash(0);
+  cluster.configs[0] = right;
+  startAgain(cluster, 0);
+  cluster.form();
+}
+
+export function seedsForgottenAfterWaiting(seed: number) {
+  const cluster = new SimCluster(`forgotten seeds ${seed}`, { nodes: 2 });
+  cluster.start(0);
+  cluster.world.run(500);
+  cluster.crash(0);
+  setSeeds(cluster, 0, []);
+  startAgain(cluster, 0);
+  cluster.world.run(500);
+  expect(lastReasonOf(cluster)).toContain("give them again");
+}
+
 function emptyDisk(cluster: SimCluster, node: number) {
   cluster.crash(node);
   cluster.machines[node]!.replaceDisk();
@@ -230,6 +262,8 @@ export const SCENARIOS = [
   eachNodeFirst,
   oneCommonSeed,
   eachListsTheOthers,
+  replacementsAmongThemselves,
+  seedsForgottenAfterWaiting,
   emptyFirstSeedAmongStartingMembers,
   emptyDirectoryWithoutSeeds,
   strangerAtFormerAddress,
