@@ -190,7 +190,7 @@ export class Formation {
         "this data directory has waited for seeds before, and now there are none; give them again, or move the " +
         "directory away to start a cluster of one"
       );
-    if (this.isFirstSeed && replaces !== "" && !this.directory.identity.isFormed)
+    if (this.isFirstSeed && replaces !== "" && !hasCluster(this.peers.options.hello()))
       return (
         `no seed has a cluster in which to replace "${replaces}"; add a member of that cluster to seeds, or ` +
         "remove replace to found an empty one"

@@ -18,9 +18,8 @@ export function nameFindings(shared: readonly Namesakes[]): Finding[] {
 
 export function formerClusterFindings(nodes: readonly CheckedNode[]): Finding[] {
   const remedy =
-    "If this cluster began on empty data directories by mistake, stop its writers and run " +
-    "`hutch snapshot save DIRECTORY`. Then stop all its nodes, start each on its former data directory, and run " +
-    "`hutch snapshot restore DIRECTORY`. If the other cluster is obsolete, stop its nodes, and this ends in a minute.";
+    "If it is obsolete, stop its nodes. Otherwise stop the writers here, run `hutch snapshot save DIRECTORY`, stop " +
+    "these nodes, start them on their former data directories, and run `hutch snapshot restore DIRECTORY`.";
   return about(
     nodes.filter(({ expectedBy }) => expectedBy !== undefined),
     { code: "former-cluster", severity: "problem", remedy },
