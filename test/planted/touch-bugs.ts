@@ -1,5 +1,6 @@
-/** Mistakes in touches. */
+/** Mistakes in touches, and in the expiry that a write keeps. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const bug = (
   name: string,
@@ -147,5 +148,14 @@ export const TOUCH: readonly PlantedBug[] = [
       find: "Math.min(room.nowMs, entry.expiresAtMs)",
       replace: "room.nowMs",
     },
+  ),
+  bugOfTest(
+    "second-keep-is-permanent",
+    "The second of two concurrent writes that keep the expiry makes the key permanent.",
+    [
+      "cluster/local/replica/write-decision.test.ts",
+      "a keep that replaces no value takes the latest expiry of the live siblings",
+    ],
+    ["cluster/local/replica/write-decision", "latestExpiry(before, nowMs))", "undefined)"],
   ),
 ];

@@ -160,12 +160,15 @@ function supersededBy(
   return EMPTY_CONTEXT;
 }
 
+type ExpirySetting = Pick<WriteSetting, "properties" | "nowMs"> &
+  Partial<Pick<WriteSetting, "context">>;
+
 /** The value that a write stores, with its expiry time. */
 export function payloadOf(
   before: Record,
   superseded: CausalContext,
   request: WriteRequest,
-  setting: Pick<WriteSetting, "properties" | "nowMs">,
+  setting: ExpirySetting,
   hlc: number,
 ): Payload {
   if (request.kind === "delete") return tombstone(hlc);
@@ -185,7 +188,7 @@ function expiresAt(
   before: Record,
   superseded: CausalContext,
   { expiry }: WriteRequest,
-  { properties, nowMs }: Pick<WriteSetting, "properties" | "nowMs">,
+  { properties, nowMs, context }: ExpirySetting,
 ): number {
   switch (expiry.kind) {
     case "after":
@@ -193,7 +196,11 @@ function expiresAt(
     case "at":
       return expiry.wallMs;
     case "keep":
-      return keptExpiry(before, superseded, nowMs) ?? defaultExpiry(properties, nowMs);
+      return (
+        keptExpiry(before, superseded, nowMs) ??
+        (context === undefined ? undefined : latestExpiry(before, nowMs)) ??
+        defaultExpiry(properties, nowMs)
+      );
     case "default":
       return defaultExpiry(properties, nowMs);
   }
@@ -209,6 +216,18 @@ function keptExpiry(before: Record, superseded: CausalContext, nowMs: number): n
     ({ actor, counter, payload }) => covers(superseded, actor, counter) && !isDead(payload, nowMs),
   );
   return replaced?.payload.expiresAtMs;
+}
+
+/**
+ * The expiry of the live value that lasts longest; `undefined` when none is live. It stands in for that of a value
+ * which the writer has read, and which a concurrent write has replaced since.
+ */
+function latestExpiry(before: Record, nowMs: number): number | undefined {
+  const expiries = shownValues(before)
+    .filter(({ payload }) => !isDead(payload, nowMs))
+    .map(({ payload }) => payload.expiresAtMs);
+  if (expiries.length === 0) return undefined;
+  return expiries.includes(0) ? 0 : Math.max(...expiries);
 }
 
 /** The maximum number of single dots in a context. Beyond it, the version vector also covers the gaps between them. */

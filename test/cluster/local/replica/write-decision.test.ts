@@ -160,3 +160,26 @@ test("the short way of a write on nothing, or on its coordinator's own value, co
           expect(decideWrite(state, request, where)).toEqual(decideAny(state, request, where));
         }
 });
+
+test("a keep that replaces no value takes the latest expiry of the live siblings", () => {
+  const keptBeside = (expiries, context, ttl = 0) => {
+    const values = expiries.map((expiresAtMs, at) => ({
+      counter: 6 + at,
+      payload: { ...tombstone(6 + at), isTombstone: false, expiresAtMs },
+    }));
+    const state = [{ actor: OTHER, counterMax: 5 + values.length, values }];
+    const properties = { ...DEFAULT_BUCKET_PROPERTIES, blindPut: "sibling", ttl };
+    const where = { ...setting, settledHlc: 0, nowMs: 10, properties, context };
+    const { after } = decideWrite(state, { ...PUT, expiry: { kind: "keep" } }, where);
+    return after.find(({ actor }) => actor === ME).values[0].payload.expiresAtMs;
+  };
+  const readUpTo = (counter) => ({ entries: [{ actor: OTHER, counter }], dots: [], hlc: counter });
+  expect(keptBeside([500, 900, 700], readUpTo(5))).toBe(900);
+  expect(keptBeside([0, 500], readUpTo(5), 60)).toBe(0);
+  expect(keptBeside([9, 500], readUpTo(6))).toBe(500);
+  // A replaced value comes first.
+  expect(keptBeside([500, 900], readUpTo(6))).toBe(500);
+  // Without a live sibling, and for a blind write, the bucket decides.
+  expect(keptBeside([9], readUpTo(5), 60)).toBe(60_010);
+  expect(keptBeside([500], undefined, 60)).toBe(60_010);
+});
