@@ -485,6 +485,22 @@ function fromBase64url(text) {
   return Uint8Array.from(decoded, (character) => character.charCodeAt(0));
 }
 
+// src/client/wire/etags.ts
+function etagIn(headers) {
+  return (headers.get("ETag") ?? "").replace(/^W\/|-(?:gzip|deflate|br|zstd)(?="$)/g, "");
+}
+function storedEncodingIn(headers) {
+  const encoding = headers.get("Content-Encoding");
+  return encoding !== null && headers.get("ETag") === etagIn(headers) ? encoding : undefined;
+}
+function ifVersion({ key, etag, context }, isStrong = false) {
+  if (etag !== "")
+    return { ifMatch: etag };
+  if (isStrong && context !== "")
+    return { ifMatch: "*", context };
+  throw new RequestError("bad-config", `Cannot write "${key}" with a condition: the response has no ETag; let your proxy pass that header`);
+}
+
 // src/client/wire/long-body.ts
 var SHORT_BODY_BYTES = 8 * 1024;
 var listeners = new WeakMap;
@@ -695,7 +711,7 @@ async function problemOf(response) {
     requestId: headers.get("X-Request-Id") ?? "",
     retryAfterMs: 1000 * (Number(headers.get("Retry-After")) || 0),
     context: headers.get("X-Causal-Context") ?? "",
-    etag: headers.get("ETag") ?? "",
+    etag: etagIn(headers),
     data: problem
   });
 }
@@ -768,11 +784,11 @@ function valueBytesOf({
 function factsOf(headers) {
   return {
     context: headers.get("X-Causal-Context") ?? "",
-    etag: headers.get("ETag") ?? "",
+    etag: etagIn(headers),
     expiresAt: headers.get("X-Expires-At") ?? undefined,
     metadata: metadataOf(headers),
     contentType: headers.get("Content-Type") ?? "",
-    contentEncoding: headers.get("Content-Encoding") ?? undefined
+    contentEncoding: storedEncodingIn(headers)
   };
 }
 function absentEntry(key, context) {
@@ -889,7 +905,7 @@ async function readWritten(response, key) {
   return {
     key,
     context: headers.get("X-Causal-Context") ?? "",
-    etag: headers.get("ETag") ?? "",
+    etag: etagIn(headers),
     acks: headers.get("X-Acks") ?? "",
     siblingCount: Number(headers.get("X-Siblings") ?? 1),
     fencingToken: Number(headers.get("X-Fencing-Token") ?? 0)
@@ -1713,7 +1729,7 @@ class GetOrSet {
         return false;
       const send = (more) => writes.send(key, { ...write, ...more }, body, turn);
       const { etag, context } = factsOf(miss.headers);
-      const condition = miss.kind === "value" ? { ifMatch: etag } : { ifNoneMatch: "*" };
+      const condition = miss.kind === "value" ? ifVersion({ key, etag, context }, miss.headers.has("X-Fencing-Token")) : { ifNoneMatch: "*" };
       const conditional = { ...condition, hasFallback: isOfMinority(miss) };
       let written;
       try {
@@ -1724,20 +1740,20 @@ class GetOrSet {
           throw thrown;
         const current = await this.#target.read({ ...write, maxStalenessMs: 0 });
         const facts = factsOf(current.headers);
-        if (current.kind !== "absent" && facts.etag !== etag)
+        if (current.kind !== "absent" && (etag === "" || facts.etag !== etag))
           return false;
         await send({ context: facts.context });
         return true;
       }
       if (written.siblingCount > 1 && context !== "")
-        await send({ context, ifMatch: written.etag });
+        await send({ context, ...ifVersion(written) });
       return true;
     });
   }
   #report(error) {
     const { onError } = this.#options;
     if (onError)
-      return onError(error);
+      return onError(withoutAdvice(error));
     const reason = error instanceof RequestError ? error.code : messageOf(error);
     this.#calls.platform.warn?.(`getOrSet in bucket "${this.#target.bucket}" went on without the store: ${reason}`);
   }
@@ -2197,7 +2213,7 @@ class Lease {
   #platform;
   #ttlMs;
   #ending = new AbortController;
-  #etag;
+  #ifOwn;
   #age;
   #renewAtMs;
   #stopAlarm = () => {
@@ -2207,13 +2223,13 @@ class Lease {
   #renewing = Promise.resolve();
   #failure;
   #isReleased = false;
-  constructor(target, platform, { key, etag, fencingToken }, ttlMs, age) {
-    this.key = key;
-    this.fencingToken = fencingToken;
+  constructor(target, platform, written, ttlMs, age) {
+    this.key = written.key;
+    this.fencingToken = written.fencingToken;
     this.#target = target;
     this.#platform = platform;
     this.#ttlMs = ttlMs;
-    this.#etag = etag;
+    this.#ifOwn = ifVersion(written, true);
     this.#age = age;
     this.#renewAtMs = ttlMs / RENEWALS;
     const get = () => (this.#checkAge(), this.#ending.signal);
@@ -2275,13 +2291,15 @@ class Lease {
     this.#renewal ??= pendingOn(this.#platform);
     const { idempotencyKey, age } = this.#renewal;
     const timeoutMs = ttlMs <= SHORT_TTL_MS ? LATE_SHARE * ttlMs : undefined;
-    const write = { ...STRONG, ttl: ttlMs / 1000, ifMatch: this.#etag, idempotencyKey, timeoutMs };
+    const write = { ...STRONG, ...this.#ifOwn, ttl: ttlMs / 1000, idempotencyKey, timeoutMs };
     try {
       const written = await unlessRefused(this.#target.put(this.key, `${this.fencingToken}`, write));
+      if (written !== undefined)
+        this.#ifOwn = ifVersion(written, true);
       this.#renewal = this.#failure = undefined;
       if (written === undefined)
         return this.#lose("another client holds it");
-      [this.#etag, this.#age, this.#renewAtMs] = [written.etag, age, ttlMs / RENEWALS];
+      [this.#age, this.#renewAtMs] = [age, ttlMs / RENEWALS];
     } catch (thrown) {
       this.#failure = thrown;
       this.#renewAtMs = this.#age.ms + ttlMs * AGAIN_SHARE;
@@ -2298,17 +2316,17 @@ class Lease {
   async release() {
     this.#isReleased = true;
     this.#stopAlarm();
-    const etag = this.#etag;
+    const ifOwn = this.#ifOwn;
     if (await this.#giveBack())
       return;
     await this.#renewing;
     if (this.#renewal !== undefined)
       await this.#renew();
-    if (this.#etag !== etag)
+    if (this.#ifOwn !== ifOwn)
       await this.#giveBack();
   }
   async #giveBack() {
-    const deleting = this.#target.delete(this.key, { ...STRONG, ifMatch: this.#etag });
+    const deleting = this.#target.delete(this.key, { ...STRONG, ...this.#ifOwn });
     return await unlessRefused(deleting) !== undefined;
   }
 }
@@ -2823,7 +2841,7 @@ class Bucket {
       if (value === undefined)
         return { value: entry.value, written: undefined };
       const { context = entry.context } = options;
-      const conditional = entry.kind === "value" ? { ...keeping(entry, write), context, ifMatch: entry.etag } : { ...write, context, ifNoneMatch: "*" };
+      const conditional = entry.kind === "value" ? { ...keeping(entry, write), context, ...ifVersion(entry, this.#writes.isStrong) } : { ...write, context, ifNoneMatch: "*" };
       try {
         const body = this.#bodyOf(value, conditional);
         return { value, written: await this.#writes.send(key, conditional, body, turn, chain) };

@@ -80,6 +80,7 @@ import {
   deleteByPrefix,
 } from "./operations/prefix-deletion.ts";
 import { changedOf } from "./operations/watched-change.ts";
+import { ifVersion } from "./wire/etags.ts";
 import { bucketPath, keyPath, writeHeaders } from "./wire/wire.ts";
 import type { Turn } from "./transport/write-order.ts";
 import { throwWithoutAdvice } from "../base/text/repeat-advice.ts";
@@ -461,7 +462,7 @@ export class Bucket<Value, Input = Value> {
       const { context = entry.context } = options;
       const conditional =
         entry.kind === "value"
-          ? { ...keeping(entry, write), context, ifMatch: entry.etag }
+          ? { ...keeping(entry, write), context, ...ifVersion(entry, this.#writes.isStrong) }
           : { ...write, context, ifNoneMatch: "*" };
       try {
         const body = this.#bodyOf(value, conditional);
@@ -558,7 +559,7 @@ export class Bucket<Value, Input = Value> {
    */
   async batch(
     operations: readonly BatchOperation<Input>[],
-    options: CallOptions & { readonly idempotencyKey?: string } = {},
+    options: CallOptions & Pick<WriteOptions, "idempotencyKey"> = {},
   ): Promise<BatchResult<Value>[]> {
     options = this.#callOptions(options, "batch");
     operations = operations.map(takeOptions);

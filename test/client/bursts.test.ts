@@ -28,7 +28,7 @@ function clientOf(
   return { world, flight, bucket: client.bucket<string>("demo") };
 }
 
-const done = () => reply(204, null);
+const done = () => reply(204, null, { ETag: '"1"' });
 const overloaded = () => problem(503, "overloaded", "safe", { "Retry-After": "1" });
 
 /** The number of calls by their error's code. */

@@ -87,6 +87,25 @@ test.each<[string, Call, number]>([
   expect(await bucket.getEntry("k")).toMatchObject({ value, etag });
 });
 
+test("an update with a key of its own starts over after a refusal", async () => {
+  for (const properties of [{}, { strong: true }]) {
+    const { bucket } = await onNode(properties);
+    const other = new HutchClient({ urls: [NODE_URL], fetch: node.send }).bucket(bucket.name);
+    const change = async (now) => (now === undefined && (await other.put("k", 10)), (now ?? 0) + 1);
+    expect((await bucket.update("k", change, { idempotencyKey: "own" })).value).toBe(11);
+  }
+});
+
+test("getOrSet advises no option that it lacks", async () => {
+  const { world, bucket } = inWorld((_, count) =>
+    count === 1 ? problem(404, "key-not-found", "no") : cut(),
+  );
+  const errors = [];
+  await world.run(bucket.getOrSet("k", () => 1, { onError: (error) => errors.push(error) }));
+  expect(errors).toMatchObject([{ retry: "safe-with-idempotency-key" }]);
+  expect(errors[0].message).not.toContain(REPEAT_ADVICE);
+});
+
 test("the write-back of siblings does not use up the key of an update", async () => {
   const { bucket } = await onNode({ blindPut: "sibling" });
   for (const value of [1, 2]) await bucket.put("k", value, { context: "" });

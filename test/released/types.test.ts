@@ -199,3 +199,20 @@ test("wrappers of getOrSet and onReady compile, as in 0.4.0 and in 0.5.0", async
   `;
   expect(await typeErrorsOf(program, { lib: ["ESNext"] })).toBe("");
 });
+
+test("each write can be repeated with the idempotency key of its error", async () => {
+  const program = `
+    import type { Bucket, RequestError } from "hutch/client";
+    declare const counts: Bucket<number>;
+    declare const error: RequestError | undefined;
+    counts.put("k", 1, { idempotencyKey: error?.idempotencyKey });
+    counts.add(1, { idempotencyKey: error?.idempotencyKey });
+    counts.delete("k", { idempotencyKey: error?.idempotencyKey });
+    counts.patch("k", { increment: 1 }, { idempotencyKey: error?.idempotencyKey });
+    counts.update("k", (now = 0) => now + 1, { idempotencyKey: error?.idempotencyKey });
+    counts.upload("k", new Blob([]), { idempotencyKey: error?.idempotencyKey });
+    counts.batch([], { idempotencyKey: error?.idempotencyKey });`;
+  expect(await typeErrorsOf(program, { lib: ["ESNext"], exactOptionalPropertyTypes: true })).toBe(
+    "",
+  );
+});

@@ -5,7 +5,7 @@ export const REPEAT_ADVICE: string =
   "; repeat the same call with { idempotencyKey: error.idempotencyKey }, " +
   "at most nine minutes after the first call";
 
-/** For the adapters and leases, whose calls have no such option. */
+/** For the adapters, leases and `getOrSet`, whose calls have no such option. */
 export function withoutAdvice<Thrown>(thrown: Thrown): Thrown {
   if (thrown instanceof Error && thrown.message.includes(REPEAT_ADVICE))
     thrown.message = thrown.message.replace(REPEAT_ADVICE, "");

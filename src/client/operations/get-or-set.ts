@@ -13,6 +13,8 @@
  * write of another client can then be replaced, as by any `put` at that level.
  */
 
+import { withoutAdvice } from "../../base/text/repeat-advice.ts";
+import { ifVersion } from "../wire/etags.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { unlessAborted } from "../platform/platform.ts";
 import { attempt, messageOf } from "../../base/errors.ts";
@@ -243,7 +245,10 @@ export class GetOrSet<Value, Input> {
         writes.send(key, { ...write, ...more }, body, turn);
       const { etag, context } = factsOf(miss.headers);
       // A value that cannot be decoded is replaced.
-      const condition = miss.kind === "value" ? { ifMatch: etag } : { ifNoneMatch: "*" };
+      const condition =
+        miss.kind === "value"
+          ? ifVersion({ key, etag, context }, miss.headers.has("X-Fencing-Token"))
+          : { ifNoneMatch: "*" };
       const conditional = { ...condition, hasFallback: isOfMinority(miss) };
       let written: Written;
       try {
@@ -253,20 +258,20 @@ export class GetOrSet<Value, Input> {
         if (!conditional.hasFallback || !lacksQuorum) throw thrown;
         const current = await this.#target.read({ ...write, maxStalenessMs: 0 });
         const facts = factsOf(current.headers);
-        if (current.kind !== "absent" && facts.etag !== etag) return false;
+        if (current.kind !== "absent" && (etag === "" || facts.etag !== etag)) return false;
         await send({ context: facts.context });
         return true;
       }
       // With `blindPut: "sibling"`, only a context replaces the tombstone that was read.
       if (written.siblingCount > 1 && context !== "")
-        await send({ context, ifMatch: written.etag });
+        await send({ context, ...ifVersion(written) });
       return true;
     });
   }
 
   #report(error: unknown): void {
     const { onError } = this.#options;
-    if (onError) return onError(error);
+    if (onError) return onError(withoutAdvice(error));
     const reason = error instanceof RequestError ? error.code : messageOf(error);
     this.#calls.platform.warn?.(
       `getOrSet in bucket "${this.#target.bucket}" went on without the store: ${reason}`,

@@ -17,6 +17,7 @@ import { RequestError, isRefused } from "../values/errors.ts";
 import { Age } from "../../base/collections/recent-reads.ts";
 import { type Platform, sleep } from "../platform/platform.ts";
 import type { CallOptions, WriteOptions, Written } from "../values/types.ts";
+import { ifVersion } from "../wire/etags.ts";
 
 // An application compiles without the library that declares this symbol.
 declare global {
@@ -73,7 +74,8 @@ export class Lease {
   readonly #platform: Platform;
   readonly #ttlMs: number;
   readonly #ending = new AbortController();
-  #etag: string;
+  /** The condition that only the last successful write meets. */
+  #ifOwn: WriteOptions;
   /** The time since the last successful write began. */
   #age: Age;
   /** The age at which the next renewal begins. */
@@ -88,16 +90,16 @@ export class Lease {
   private constructor(
     target: LeaseTarget,
     platform: Platform,
-    { key, etag, fencingToken }: Written,
+    written: Written,
     ttlMs: number,
     age: Age,
   ) {
-    this.key = key;
-    this.fencingToken = fencingToken;
+    this.key = written.key;
+    this.fencingToken = written.fencingToken;
     this.#target = target;
     this.#platform = platform;
     this.#ttlMs = ttlMs;
-    this.#etag = etag;
+    this.#ifOwn = ifVersion(written, true);
     this.#age = age;
     this.#renewAtMs = ttlMs / RENEWALS;
     // No timer rings while the holder computes, so a look at the signal checks the time too.
@@ -180,14 +182,15 @@ export class Lease {
     this.#renewal ??= pendingOn(this.#platform);
     const { idempotencyKey, age } = this.#renewal;
     const timeoutMs = ttlMs <= SHORT_TTL_MS ? LATE_SHARE * ttlMs : undefined;
-    const write = { ...STRONG, ttl: ttlMs / 1000, ifMatch: this.#etag, idempotencyKey, timeoutMs };
+    const write = { ...STRONG, ...this.#ifOwn, ttl: ttlMs / 1000, idempotencyKey, timeoutMs };
     try {
       const written = await unlessRefused(
         this.#target.put(this.key, `${this.fencingToken}`, write),
       );
+      if (written !== undefined) this.#ifOwn = ifVersion(written, true);
       this.#renewal = this.#failure = undefined;
       if (written === undefined) return this.#lose("another client holds it");
-      [this.#etag, this.#age, this.#renewAtMs] = [written.etag, age, ttlMs / RENEWALS];
+      [this.#age, this.#renewAtMs] = [age, ttlMs / RENEWALS];
     } catch (thrown) {
       this.#failure = thrown;
       this.#renewAtMs = this.#age.ms + ttlMs * AGAIN_SHARE;
@@ -211,17 +214,17 @@ export class Lease {
   async release(): Promise<void> {
     this.#isReleased = true;
     this.#stopAlarm();
-    const etag = this.#etag;
+    const ifOwn = this.#ifOwn;
     if (await this.#giveBack()) return;
     // A renewal of our own may have come first.
     await this.#renewing;
     if (this.#renewal !== undefined) await this.#renew();
-    if (this.#etag !== etag) await this.#giveBack();
+    if (this.#ifOwn !== ifOwn) await this.#giveBack();
   }
 
   /** Returns false if the key holds an unexpected version. */
   async #giveBack(): Promise<boolean> {
-    const deleting = this.#target.delete(this.key, { ...STRONG, ifMatch: this.#etag });
+    const deleting = this.#target.delete(this.key, { ...STRONG, ...this.#ifOwn });
     return (await unlessRefused(deleting)) !== undefined;
   }
 }

@@ -189,7 +189,10 @@ export type Change<Value, Input> = (
 export interface UpdateOptions<Value, Input>
   extends
     ReadOptions<Value, Input>,
-    Pick<WriteOptions, "ttl" | "expiresAt" | "metadata" | "contentType" | "contentEncoding"> {
+    Pick<
+      WriteOptions,
+      "ttl" | "expiresAt" | "metadata" | "contentType" | "contentEncoding" | "idempotencyKey"
+    > {
   /** With "", the condition alone identifies the replaced version. Not for buckets with `"blindPut":"sibling"`. */
   readonly context?: "" | undefined;
 }

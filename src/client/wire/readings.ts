@@ -16,6 +16,7 @@ import type {
   ValueEntry,
   Written,
 } from "../values/types.ts";
+import { etagIn, storedEncodingIn } from "./etags.ts";
 import { readBytes, readText } from "./long-body.ts";
 import { isRetry, problemOf, textOfHeader } from "./wire.ts";
 
@@ -89,11 +90,11 @@ export function valueBytesOf({
 export function factsOf(headers: Headers): Omit<ValueEntry<unknown>, "kind" | "key" | "value"> {
   return {
     context: headers.get("X-Causal-Context") ?? "",
-    etag: headers.get("ETag") ?? "",
+    etag: etagIn(headers),
     expiresAt: headers.get("X-Expires-At") ?? undefined,
     metadata: metadataOf(headers),
     contentType: headers.get("Content-Type") ?? "",
-    contentEncoding: headers.get("Content-Encoding") ?? undefined,
+    contentEncoding: storedEncodingIn(headers),
   };
 }
 
@@ -247,7 +248,7 @@ export async function readWritten(response: Response, key: string): Promise<Writ
   return {
     key,
     context: headers.get("X-Causal-Context") ?? "",
-    etag: headers.get("ETag") ?? "",
+    etag: etagIn(headers),
     acks: headers.get("X-Acks") ?? "",
     siblingCount: Number(headers.get("X-Siblings") ?? 1),
     fencingToken: Number(headers.get("X-Fencing-Token") ?? 0),

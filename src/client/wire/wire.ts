@@ -11,6 +11,7 @@ import { isRewrittenInPath, keyInPath } from "../../base/text/key-in-path.ts";
 import { sentKey, wellFormed } from "../values/arguments.ts";
 import { toBase64url } from "../values/base64.ts";
 import { RequestError, ValueError } from "../values/errors.ts";
+import { etagIn } from "./etags.ts";
 import { shownUrl } from "./node-url.ts";
 import type { WriteOptions } from "../values/types.ts";
 
@@ -238,7 +239,7 @@ export async function problemOf(response: Response): Promise<RequestError> {
       requestId: headers.get("X-Request-Id") ?? "",
       retryAfterMs: 1000 * (Number(headers.get("Retry-After")) || 0),
       context: headers.get("X-Causal-Context") ?? "",
-      etag: headers.get("ETag") ?? "",
+      etag: etagIn(headers),
       data: problem,
     },
   );

@@ -9,6 +9,7 @@ import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
 import type { WriteOptions } from "../../client/client.ts";
 import { decodeContent } from "../../client/values/content-encoding.ts";
 import type { SiblingJson } from "../../base/encoding/sibling-json.ts";
+import { etagIn } from "../../client/wire/etags.ts";
 import { bytesOf, listIn, readWritten } from "../../client/wire/readings.ts";
 import { webPlatform } from "../../client/platform/web-platform.ts";
 import { keyPath, problemOf, writeHeaders } from "../../client/wire/wire.ts";
@@ -119,7 +120,7 @@ function largeReadingOf(answer: Response, pathOf: PathOf): KeyReading | undefine
     .filter(([name]) => name.startsWith(META_PREFIX))
     .map(([name, value]) => [name.slice(META_PREFIX.length), headerText(value)] as const);
   const sibling = {
-    unloaded: { sizeBytes, path: pathOf({ "if-match": header("ETag") }) },
+    unloaded: { sizeBytes, path: pathOf({ "if-match": etagIn(answer.headers) }) },
     dot: "",
     wallMs: Date.parse(header("Last-Modified")),
     isDeleted: false,
@@ -144,7 +145,7 @@ function found({ headers }: Response, siblings: readonly Sibling[]): KeyReading 
     kind: "found",
     context: header("X-Causal-Context"),
     siblings,
-    etag: header("ETag"),
+    etag: etagIn(headers),
     replies: header("X-Replies"),
     node: header("X-Node"),
   };

@@ -133,8 +133,6 @@ export declare class Bucket<
 	* indexes of their operations; one that failed is `{ kind: "failed", error }`. Outside of
 	* sessions, and it does not use the handle's contexts.
 	*/
-	batch(operations: readonly BatchOperation<Input>[], options?: CallOptions & {
-		readonly idempotencyKey?: string;
-	}): Promise<BatchResult<Value>[]>;
+	batch(operations: readonly BatchOperation<Input>[], options?: CallOptions & Pick<WriteOptions, "idempotencyKey">): Promise<BatchResult<Value>[]>;
 }
 export {};

@@ -169,7 +169,7 @@ export type Change<
 export interface UpdateOptions<
 	Value,
 	Input
-> extends ReadOptions<Value, Input>, Pick<WriteOptions, "ttl" | "expiresAt" | "metadata" | "contentType" | "contentEncoding"> {
+> extends ReadOptions<Value, Input>, Pick<WriteOptions, "ttl" | "expiresAt" | "metadata" | "contentType" | "contentEncoding" | "idempotencyKey"> {
 	/** With "", the condition alone identifies the replaced version. Not for buckets with `"blindPut":"sibling"`. */
 	readonly context?: "" | undefined;
 }
