@@ -67,8 +67,8 @@ async function race(call) {
   return Promise.all(callers);
 }
 
-/** Brings a key into each state, and checks them all at once. A live key has `value`, and an hour to live. */
-function inEachState(bucket, value, check, keyOf = newKey) {
+/** Brings a key into each state, and checks it. A live key has `value`, and an hour to live. */
+async function inEachState(bucket, value, check, keyOf = newKey) {
   const inState = async (state) => {
     const [handle, key] = [client.bucket(bucket), keyOf()];
     const ttl = state === "expired" ? 1 : "1h";
@@ -83,16 +83,14 @@ function inEachState(bucket, value, check, keyOf = newKey) {
     const isLive = state === "live";
     const { expiresAt } = await client.bucket(bucket).getEntry(key);
     expect(expiresAt !== undefined).toBe(isLive);
-    await check({ key, state, isLive, expiresAt, old: isLive ? [value].flat() : [] });
+    return { key, state, isLive, expiresAt, old: isLive ? [value].flat() : [] };
   };
-  return Promise.all(
-    STATES.map((state) =>
-      inState(state).catch((error) => {
-        error.message = `On the ${state} key: ${error.message}`;
-        throw error;
-      }),
-    ),
-  );
+  // One at a time, because eight programs that start together starve the nodes of a small machine.
+  for (const prepared of await Promise.all(STATES.map(inState)))
+    await check(prepared).catch((error) => {
+      error.message = `On the ${prepared.state} key: ${error.message}`;
+      throw error;
+    });
 }
 
 const newKey = () =>
