@@ -96,3 +96,13 @@ test("a repeat with several watched keys is refused, and other uses of them are 
     expect(watched(...commands)).toBe("EXECABORT");
   expect(watched("GET b")).toEqual([null]);
 });
+
+test("one WATCH of several keys is refused at once, also after a WATCH that was left open", () => {
+  const { redis, exec } = alone();
+  for (const watches of [["WATCH lock doc"], ["WATCH doc", "WATCH lock doc"]]) {
+    redis.ask(...watches);
+    expect([exec("SET doc 1"), ...redis.ask("EXISTS doc")]).toEqual(["EXECABORT", 0]);
+  }
+  redis.ask("WATCH a b", "WATCH doc doc");
+  expect(exec("SET doc 1")).toBeNull();
+});

@@ -36,7 +36,7 @@ export class OpenTransaction {
   #bytes = 0;
   /** One of the commands can never run, so none will. */
   #isSpoilt = false;
-  /** The last key of the last `WATCH`. */
+  /** The key of the last `WATCH`, unless that named several. */
   #lastWatched: Watched | undefined;
   /** The key of a transaction that was asked to repeat, until it has. */
   #repeating: Watched | undefined;
@@ -74,7 +74,7 @@ export class OpenTransaction {
       throw new CommandError(`ERR Cannot watch more than ${WATCHED_MAX} keys`);
     const watched = added.map((key) => ({ queue, key, version: queue.versionOf(key) }));
     this.#watched.push(...watched);
-    this.#lastWatched = find(keys.at(-1)!);
+    this.#lastWatched = new Set(keys).size === 1 ? find(keys[0]!) : undefined;
     // This repeat has dropped the other keys, and may end without `EXEC`.
     const isRepeat = this.#repeating?.queue === queue && this.#repeating.key === keys[0];
     if (isRepeat && this.#watched.length === 1) this.#repeating = undefined;
@@ -141,13 +141,15 @@ export class OpenTransaction {
   }
 
   /**
-   * Several watched keys are refused, but all except the last may be left over from work that ended without `UNWATCH`.
-   * A conflict makes the client repeat the transaction without them. A repeat that watches them again gets the refusal.
+   * Several watched keys are refused, but an earlier `WATCH` may be left over from work that ended without `UNWATCH`.
+   * A conflict makes the client repeat the transaction without it. A repeat that sends it again gets the refusal.
+   * One `WATCH` of several keys is no leftover, and is refused at once, since its repeat may use a new connection.
    */
   #asksForRepeat(transaction: Transaction, watched: readonly Watched[]): boolean {
-    const last = this.#lastWatched!; // some key is watched
+    const last = this.#lastWatched;
+    const isFirstTry = this.#repeating === undefined;
     const asks =
-      this.#repeating === undefined && watched.length > 1 && transaction.writesOnly(last);
+      isFirstTry && watched.length > 1 && last !== undefined && transaction.writesOnly(last);
     this.#repeating = asks ? last : undefined;
     return asks;
   }

@@ -1,5 +1,5 @@
 /** Real clients notice a transaction that finds no quorum, and go on afterwards. */
-import { expect } from "bun:test";
+import { expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
@@ -46,5 +46,27 @@ testUnless(lacking("phpredis"))("ioredis, node-redis and phpredis throw", () => 
       expect(await Bun.$`php -r ${PHP} ${port}`.text()).toBe("UNAVAILABLE UNAVAILABLE ");
     },
     { argsOf },
+  );
+});
+
+test("a retry loop with a new connection for each try learns that two keys cannot be watched", () => {
+  const port = freePort();
+  const url = `redis://127.0.0.1:${port}`;
+  return withCluster(
+    1,
+    async () => {
+      const [io, node] = [new Redis(url), await createClient({ url }).connect()];
+      for (const client of [io, node]) {
+        await client.watch(["lock", "doc"]);
+        await expect(client.multi().set("doc", "1").exec()).rejects.toThrow("WATCH one key");
+        expect(await client.get("doc")).toBeNull();
+      }
+      for (const client of [io, node]) {
+        await client.watch("doc");
+        expect(await client.multi().set("doc", "1").exec()).toHaveLength(1);
+        await client.quit();
+      }
+    },
+    { args: ["--redis-port", `${port}`] },
   );
 });
