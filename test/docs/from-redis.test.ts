@@ -258,7 +258,7 @@ test("a dump of Redis is copied into a strong bucket, and its stream is named", 
   expect(entries).toEqual(await entriesOf(node.url, "ordinary"));
 });
 
-test("an ordinary bucket is copied into a strong one, which becomes database 0", async () => {
+test("an ordinary bucket is copied into a strong one, which becomes database 0, and is then deleted", async () => {
   const dataDir = join(directory, "copied");
   let own = await NodeProcess.start(dataDir);
   const ask = async (...words) =>
@@ -277,14 +277,22 @@ test("an ordinary bucket is copied into a strong one, which becomes database 0",
     expect(await entriesOf(own.url, "app-strong")).toEqual(await entriesOf(own.url, "app"));
 
     await own.end("SIGTERM");
-    const [setting] = /--redis-buckets [\w-]+/.exec(pageText("docs/from-redis.md"));
+    const config = join(directory, "copied.toml");
+    writeFileSync(config, textsIn("toml")[0]);
     const port = freePort();
-    const args = [...setting.split(" "), "--redis-port", `${port}`];
+    const args = ["--config", config, "--redis-port", `${port}`];
     own = await NodeProcess.start(dataDir, { args });
     const redis = new Bun.RedisClient(`redis://127.0.0.1:${port}`, { autoReconnect: false });
     expect(await redis.incr("number")).toBe(-69_999);
     expect(await redis.send("PEXPIRETIME", ["number"])).toBe(1000 * EXPIRY + 123);
+
+    const deletion = textsIn("sh").find((text) => text.includes("--with-keys"));
+    expect((await run(deletion, own.url))[0]).toBe(0);
+    expect(await entriesOf(own.url, "app")).toEqual([]);
+    expect(await redis.incr("number")).toBe(-69_998);
     redis.close();
+    for (const refused of ["app --strong true", "app-strong --read-only true", "app-strong --n 2"])
+      expect((await run(`hutch buckets set ${refused}`, own.url))[0]).toBe(78);
   } finally {
     await own.end("SIGKILL");
   }
