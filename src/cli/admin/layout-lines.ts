@@ -118,7 +118,10 @@ function changeLines(change: ChangeSummary): string[] {
   ];
   if (waitingFor.length === 0) return lines;
   const names = waitingFor.map(visible).join(", ");
-  return [...lines, styled("yellow", `waiting for ${names}: start it, or remove or replace it`)];
+  return [
+    ...lines,
+    styled("yellow", `waiting for ${names}: start it, or replace or remove it if it is lost`),
+  ];
 }
 
 const ACTION_WORDS: Readonly<Record<StagedChange["action"], string>> = {

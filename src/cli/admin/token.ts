@@ -69,7 +69,7 @@ function refuseLoss({ out }: Options): void {
   throw new HutchError(
     "bad-config",
     `Cannot use --out "${out}": the file is not empty, and what is in it may be a token that ` +
-      "is kept nowhere else; choose another name, or remove the file",
+      "is kept nowhere else; choose another name",
   );
 }
 

@@ -3,19 +3,10 @@
 import { HutchError } from "../../base/errors.ts";
 import { KEY_TEXT } from "../../load/protocol.ts";
 import type { ListedBucket } from "../console/answers.ts";
-import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
+import { ANSWER_TIMEOUT_MS, connect, connectionFlags } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
-import { shellWord } from "../console/shell-word.ts";
 import { asCalled, note, visible } from "../console/terminal.ts";
 import type { BenchPlan } from "./bench-plan.ts";
-
-/** The options that lead to the same cluster, and hold no secret. */
-const REPEATED = {
-  url: "--url",
-  config: "--config",
-  tokenFile: "--token-file",
-  ca: "--ca",
-} as const;
 
 export class BenchKeys {
   readonly #plan: BenchPlan;
@@ -49,12 +40,8 @@ export class BenchKeys {
     const [what, keys] = this.#isCache
       ? ["empty the whole cache", "--all"]
       : ["remove them, and any other key with their prefix", `--prefix ${prefix}`];
-    const repeated = Object.entries(REPEATED).map(([name, flag]) => {
-      const value = this.#options[name];
-      return typeof value === "string" ? ` ${flag} ${shellWord(value)}` : "";
-    });
     note(`the benchmark's keys stay in bucket "${bucket}"; to ${what}:`);
-    note(`  ${asCalled(`hutch delete ${bucket} ${keys}`)}${repeated.join("")}`);
+    note(`  ${asCalled(`hutch delete ${bucket} ${keys}`)}${connectionFlags(this.#options)}`);
   }
 
   /** Returns "" for a bucket without data. */

@@ -96,7 +96,7 @@ async function forgetRemoved(cluster: LocalCluster): Promise<void> {
   throw new HutchError(
     "unavailable",
     `Cannot scale while ${ids.join(", ")} is not up; start it with ` +
-      `\`${clusterCommand(`--start ${ids[0]}`, missing[0]!.plan)}\`, or remove it with ` +
+      `\`${clusterCommand(`--start ${ids[0]}`, missing[0]!.plan)}\`, or if it is lost for good, run ` +
       `\`hutch remove ${ids[0]}\``,
   );
 }

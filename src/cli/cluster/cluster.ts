@@ -199,7 +199,7 @@ function tellMissing(dataDir: string, plans: readonly NodePlan[]): void {
   if (missing.length === 0) return;
   note(
     `hutch: not started, with data in "${dataDir}": ${missing.join(", ")}; where they have not left ` +
-      `the cluster, keys lack replicas; pass --nodes ${missing.at(-1)!.slice(1)}, or --fresh`,
+      `the cluster, keys lack replicas; pass --nodes ${missing.at(-1)!.slice(1)}`,
   );
 }
 

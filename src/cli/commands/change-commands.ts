@@ -245,7 +245,8 @@ export const CHANGE_COMMANDS: Commands = {
       .summary("create and rotate the cluster keys")
       .description(
         "Manages the up to 3 keys in cluster-key-file. The first encrypts, and all decrypt. After " +
-          "each step, copy the file to every node and send SIGHUP before the next step.",
+          "each step, copy the file to every node and send SIGHUP before the next step. " +
+          "For the keys of a bucket, use `hutch list`.",
       )
       .examples(
         "hutch keys new --file cluster.keys",

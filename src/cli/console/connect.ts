@@ -12,6 +12,7 @@ import { ask } from "./answers.ts";
 import { sendAs } from "./credentials.ts";
 import { requireClusterOf } from "./same-cluster.ts";
 import { configFrom, ownVariable } from "./setting-options.ts";
+import { shellWord } from "./shell-word.ts";
 import { TypingMistake } from "./terminal.ts";
 import type { Options } from "./option-values.ts";
 
@@ -28,6 +29,23 @@ const PROBE_TIMEOUT_MS = 2000;
  */
 export function connect(options: Options, timeoutMs = 0): Client {
   return new Client({ urls: urlsFrom(options), send: sendAs(options, timeoutMs) });
+}
+
+/** The options that lead to the same cluster, and hold no secret. */
+const CONNECTION_FLAGS = {
+  url: "--url",
+  config: "--config",
+  tokenFile: "--token-file",
+  ca: "--ca",
+} as const;
+
+/** The end of an advised command, which would act on another cluster without it. */
+export function connectionFlags(options: Options): string {
+  const flags = Object.entries(CONNECTION_FLAGS).map(([name, flag]) => {
+    const value = options[name];
+    return typeof value === "string" ? ` ${flag} ${shellWord(value)}` : "";
+  });
+  return flags.join("");
 }
 
 export function urlsFrom(options: Options): string[] {

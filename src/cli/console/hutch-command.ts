@@ -5,6 +5,7 @@
  */
 
 import { type Argument, Command, type ErrorOptions, type Option } from "commander";
+import { bucketNameMistake } from "../../base/bucket-name.ts";
 import { atHome, isPathPlaceholder } from "../../base/machine/home.ts";
 import { nearest } from "../../base/text/nearest.ts";
 import { parseWord } from "../../base/text/spellings.ts";
@@ -48,6 +49,12 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
   ["undelete", "snapshot restore PLACE --key BUCKET/KEY --undelete"],
   ["undo", "snapshot restore PLACE --key BUCKET/KEY --overwrite"],
 ]);
+
+/** Other stores need a command that creates a bucket. */
+const CREATING: ReadonlySet<string> = new Set(["create", "new", "add", "make"]);
+const NO_CREATION =
+  "a bucket needs no creation: `hutch put BUCKET/KEY VALUE` writes to it, and `hutch buckets set BUCKET` sets " +
+  "its properties";
 
 const OTHER_OPTIONS: OtherWords = {
   port: ["listen", "base-port", "url"],
@@ -138,7 +145,7 @@ export class HutchCommand extends Command {
     const flags = thing.replaceAll(/[<>]/g, "");
     switch (code) {
       case "commander.unknownCommand":
-        throw this.#unknownCommand(this.args[0]!);
+        throw this.#unknownWord(this.args[0]!);
       case "commander.unknownOption":
         throw this.#unknownOption(thing);
       case "commander.excessArguments":
@@ -178,6 +185,20 @@ export class HutchCommand extends Command {
 
   get #usage(): string {
     return [this.#path, ...this.registeredArguments.map(shown)].join(" ");
+  }
+
+  /** Users of other stores expect something else of two groups of commands. */
+  #unknownWord(word: string): TypingMistake {
+    const mistake = this.#unknownCommand(word);
+    const { message, advice } = mistake;
+    if (this.name() === "buckets" && CREATING.has(word.toLowerCase()))
+      return new TypingMistake(message, NO_CREATION);
+    if (this.name() !== "keys") return mistake;
+    const bucket = bucketNameMistake(word) === "" ? word : "BUCKET";
+    return new TypingMistake(
+      message,
+      `\`hutch list ${bucket}\` for the keys of a bucket, or \`${advice}\` for the cluster's encryption keys`,
+    );
   }
 
   #unknownCommand(
@@ -242,7 +263,7 @@ export class HutchCommand extends Command {
       );
     // Without a command of its own the group took the first word for an argument of its usual one.
     if (parent instanceof HutchCommand && parent.args[0] === args[0])
-      return parent.#unknownCommand(args[0]!);
+      return parent.#unknownWord(args[0]!);
     const [first, second] = registeredArguments;
     if (first?.name() === "BUCKET/KEY" && !args[0]!.includes("/"))
       return new TypingMistake(

@@ -19,6 +19,9 @@ export class NoAnswer extends Error {
   }
 }
 
+/** The request may have been a write that has arrived, so the advice is not to repeat it. */
+const READ_LOG = "read the node's log";
+
 /** The runtime's error codes with their meanings, and with specific advice where there is any. */
 const REASONS: Readonly<Record<string, readonly [reason: string, advice?: string]>> = {
   ENOTFOUND: ["no machine is known by that name"],
@@ -42,7 +45,7 @@ const SOCKET_REASONS: typeof REASONS = {
     "the node's user, or a node with --socket-access group",
   ],
   ENAMETOOLONG: ["the path is too long for a socket", "a shorter path, such as a relative one"],
-  ECONNRESET: ["it closed the connection", "the same again"],
+  ECONNRESET: ["it closed the connection", READ_LOG],
 };
 
 /** @param ca the CA file that was given; "" for none */
@@ -72,7 +75,7 @@ function reasonOf(code: string, { protocol, port }: URL, ca: string): readonly [
   if (code === "ECONNRESET")
     return [
       "it closed the connection",
-      `the same again${isPlain ? "; or --url https://HOST:PORT, where it wants https" : ""}`,
+      `${READ_LOG}${isPlain ? ", or use --url https://HOST:PORT if it wants https" : ""}`,
     ];
   // The remaining HTTPS errors mean that no trusted CA has signed the certificate.
   if (!/CERT|SIGNATURE/.test(code)) return [""];

@@ -133,6 +133,10 @@ export function complain(thrown: unknown): void {
   if (advice !== "") note(`${styled("dim", "try:", process.stderr)} ${asCalled(advice)}`);
 }
 
+/**
+ * A code has many causes, and its advice is printed for all of them. So no entry deletes data, forces a change or
+ * repeats a write: such a remedy belongs to the one error that it mends.
+ */
 const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   "node-unreachable":
     "start a node with `hutch serve`, or name a running one with --url or HUTCH_URL",
@@ -141,35 +145,41 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   forbidden: "another token; `hutch token list` shows the roles, buckets and prefixes of each",
   "wrong-cluster": "ask the node by an address of its own, or give it that name with --host-names",
   "port-in-use": "stop the other program, or choose another address with --listen",
-  "data-dir-unusable": "--data-dir DIR, in a folder that is there and that you may write to",
+  "data-dir-unusable":
+    "check the path, and that its volume is mounted and writable; a new node can take another --data-dir DIR",
   "permission-denied": "take a folder or port that you may use: --data-dir DIR, --listen HOST:PORT",
-  "data-dir-in-use": "stop the other process, or choose another directory with --data-dir",
-  "node-alive":
-    "`hutch leave NODE` hands its data over first; --force removes it without a handover",
-  "would-underreplicate":
-    "start another node first (`hutch serve --seeds ...`), or accept fewer replicas with --force",
+  "data-dir-in-use": "stop the other process, or give a new node its own --data-dir",
+  "node-alive": "`hutch leave NODE` hands its data over first",
   "layout-conflict": "`hutch layout` shows what is staged and under way",
   "absence-unproven": "`hutch status` shows which nodes are down; the key may exist",
-  "write-indeterminate": "`hutch get` shows whether it is there; writing it again does no harm",
-  overloaded: "retry in a moment; `hutch top` shows what keeps it busy",
-  "rate-limited": "retry in a moment",
-  "too-many-siblings": "`hutch get` the key, and put one value with the context of that read",
-  "too-old": "`hutch watch --since 0` begins with all that is there",
-  "wrong-type": "`hutch get` shows the value; after `hutch delete`, the key can take another type",
-  "bucket-not-empty":
-    "`hutch list BUCKET` shows its keys, and `hutch buckets delete BUCKET --with-keys` deletes them all",
-  "disk-full": "free disk space on the node; reads and deletes still work",
-  "cache-full": "`hutch buckets` shows how full it is; delete keys, or set a larger --cache",
-  "quota-exceeded": "`hutch buckets` shows its size; delete keys, or set a larger --quota-bytes",
+  overloaded: "`hutch top` shows what keeps the node busy",
+  "rate-limited": "send fewer requests with this token, or use one with a higher limit",
+  "too-many-siblings": "`hutch get` shows the siblings, and the command that resolves them",
+  "wrong-type": "`hutch get` shows the value",
+  "disk-full": "enlarge the node's disk, or free space on it",
+  "cache-full": "`hutch buckets` shows the size and the policy of each cache",
+  "quota-exceeded":
+    "`hutch buckets` shows its size, and `hutch buckets set BUCKET --quota-bytes SIZE` raises the quota",
 };
+
+/** No command sends the idempotency key of an earlier one, so a node cannot recognise its repeat. */
+const UNCERTAIN_ADVICE =
+  "check the result before you repeat the command, because the write may have been applied, or may still be";
 
 function adviceFor(thrown: unknown): string {
   if (thrown instanceof TypingMistake) return thrown.advice;
   if (!(thrown instanceof HutchError)) return ownerAdvice(thrown);
   const { cause } = thrown;
-  if (cause instanceof NoAnswer && cause.advice !== "") return cause.advice;
+  const ofConnection = cause instanceof NoAnswer ? cause.advice : "";
+  if (isUncertain(thrown)) return [UNCERTAIN_ADVICE, ofConnection].filter(Boolean).join("; ");
+  if (ofConnection !== "") return ofConnection;
   // The usual advice is about a node, and does not fit a place of backups.
   return "place" in thrown.data ? "" : ownerAdvice(cause) || (ADVICE[thrown.code] ?? "");
+}
+
+/** A lost response and the failure of a proxy have other codes than a node's own timeout. */
+function isUncertain({ code, retry }: HutchError): boolean {
+  return code === "write-indeterminate" || retry === "safe-with-idempotency-key";
 }
 
 /** The script `hutch` says how it was called: `./hutch` in a checkout, `npx hutch` beside an application. */

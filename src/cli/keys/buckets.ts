@@ -14,7 +14,7 @@ import {
 import { type Answers, ask, type ListedBucket } from "../console/answers.ts";
 import { confirm } from "../console/confirm.ts";
 import { type Options, flagOf, optionValue } from "../console/option-values.ts";
-import { checkBucket, connect } from "../console/connect.ts";
+import { checkBucket, connect, connectionFlags } from "../console/connect.ts";
 import { spanText } from "../console/progress.ts";
 import { printAnswer, terminalWidth } from "../console/screen.ts";
 import { type Column, counted, sizeText, tableLines } from "../console/table.ts";
@@ -206,16 +206,17 @@ export async function deleteBucket(bucket: string, options: Options): Promise<vo
       throw new HutchError(
         cause.code,
         `Cannot delete bucket "${bucket}": an operator has made the bucket read-only; ` +
-          `run \`hutch buckets set ${bucket} --read-only false\` first`,
+          `run \`hutch buckets set ${bucket} --read-only false${connectionFlags(options)}\` first`,
         { cause },
       );
     });
     refusal = await deleteIfEmpty(bucket, options);
   }
   if (refusal === undefined) return note(`bucket ${bucket} has the default properties again`);
+  const withTheirKeys = `hutch buckets delete ${bucket} --with-keys${connectionFlags(options)}`;
   const [why, advice] = withKeys
     ? ["keys were written meanwhile", "stop its writers, and repeat the command"]
-    : ["it holds keys", `\`hutch buckets delete ${bucket} --with-keys\` deletes them too`];
+    : ["it holds keys", `\`${withTheirKeys}\` deletes them too`];
   throw new TypingMistake(`Cannot delete bucket "${bucket}": ${why}`, advice, refusal.code);
 }
 
@@ -276,7 +277,7 @@ function inFlags(thrown: unknown, change: object): unknown {
   const message = thrown.message.replaceAll(/"(\w+)"/g, (quoted, name: string) =>
     Object.hasOwn(change, name) ? flagOf(name) : quoted,
   );
-  return new HutchError(thrown.code, message, { cause: thrown });
+  return new HutchError(thrown.code, message, { retry: thrown.retry, cause: thrown.cause });
 }
 
 /** The body of the request that the options describe. */

@@ -8,7 +8,7 @@ import {
   unfinished,
 } from "../../client/operations/prefix-deletion.ts";
 import { confirm } from "../console/confirm.ts";
-import { checkBucket, connect } from "../console/connect.ts";
+import { checkBucket, connect, connectionFlags } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { Progress } from "../console/progress.ts";
 import { shellWord } from "../console/shell-word.ts";
@@ -70,7 +70,9 @@ async function beginJob(bucket: string, path: string, options: Options): Promise
   const status = (await client.post(target)) as DeletionStatus; // as the route describes it
   if (options["detach"] === true)
     return print(options["json"] === true ? JSON.stringify(status) : status.id);
-  const command = asCalled(`hutch delete ${bucket} --cancel ${shellWord(status.id)}`);
+  const command = asCalled(
+    `hutch delete ${bucket} --cancel ${shellWord(status.id)}${connectionFlags(options)}`,
+  );
   note(`the deletion goes on after Ctrl-C; to end it: ${command}`);
   await followJob(path, status.id, options);
 }

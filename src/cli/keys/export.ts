@@ -112,7 +112,7 @@ async function expectKnown(client: Client, bucket: string, file: string): Promis
   throw new HutchError(
     "usage",
     `Cannot replace "${visible(file)}" by an empty export: bucket "${bucket}" has no keys and no properties; ` +
-      "`hutch buckets` lists the names, or remove the file first",
+      "`hutch buckets` lists the names, or choose another file",
   );
 }
 

@@ -92,12 +92,17 @@ export async function placeOf(
   const { hasIncrements = false } = earlier ?? place;
   if (bookmark.load() === undefined) {
     if (!hasIncrements) return { line: 1 };
-    throw refusal(place, "the file or the options have changed, and it has applied increments");
+    throw refusal(
+      place,
+      hasIncrements,
+      "the file or the options have changed, and it has applied increments",
+    );
   }
   const isLost = await (earlier === undefined
     ? new Witnesses(client, bucket, place.witnesses).areLost()
     : earlier.areLost(client, bucket, unwrittenCountOf(place)));
-  if (isLost) throw refusal(place, `bucket "${bucket}" has lost the keys that it had written`);
+  if (isLost)
+    throw refusal(place, hasIncrements, `bucket "${bucket}" has lost the keys that it had written`);
   if (isLost === undefined)
     note(
       `hutch: warning: could not check that bucket "${bucket}" still has the keys before line ${place.line}, ` +
@@ -126,11 +131,11 @@ function unwrittenCountOf({ failed = 0, counts }: Place): number {
   return failed + (counts?.deleted ?? 0) + (counts?.maybeDeleted ?? 0);
 }
 
-function refusal({ line }: Place, why: string): TypingMistake {
+function refusal({ line }: Place, hasIncrements: boolean, why: string): TypingMistake {
   const goOn = line > 1 ? `, and --from-line ${line} imports only the rest` : "";
   return new TypingMistake(
     `Cannot resume the interrupted import: ${why}`,
-    `--from-line 1 starts over${goOn}`,
+    `--from-line 1 starts over${hasIncrements ? " and applies all increments again" : ""}${goOn}`,
     "bad-request",
   );
 }

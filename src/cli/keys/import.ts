@@ -72,6 +72,8 @@ export async function importFile(bucket: string, file: string, options: Options)
       .run(linesFrom(source.rows(reading), place, modeOf(options) !== "write"))
       .finally(() => sink.stop());
   } catch (error) {
+    if (sink.hasIncrements && !bookmark.isKept)
+      note("hutch: warning: the import cannot resume, so a repeat applies its increments again");
     if (!(error instanceof HutchError) || !sink.fatal.includes(error.code)) throw error;
     note(`the import has stopped, because bucket ${bucket} takes no more records`);
     complain(error);
@@ -237,6 +239,10 @@ class ImportSink implements Sink<ImportLine> {
   /** An import with increments cannot be repeated once it has ended, so it stops at a full cache, and can resume. */
   get fatal(): readonly string[] {
     return this.#hasIncrements ? [...BUCKET_REFUSALS, "cache-full"] : BUCKET_REFUSALS;
+  }
+
+  get hasIncrements(): boolean {
+    return this.#hasIncrements;
   }
 
   get failed(): number {

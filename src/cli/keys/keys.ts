@@ -17,7 +17,7 @@ import type { ListedJson } from "../../client/wire/listing.ts";
 import { asCalled, note, outputDrained, print, styled, visible } from "../console/terminal.ts";
 import { sizeText } from "../console/table.ts";
 import { type Options, allValues, wholeNumber } from "../console/option-values.ts";
-import { checkBucket, connect, splitAddress } from "../console/connect.ts";
+import { checkBucket, connect, connectionFlags, splitAddress } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
 import { withRetries } from "../console/with-retries.ts";
@@ -59,12 +59,12 @@ export async function getKey(address: string, options: Options): Promise<void> {
   }
   if (reading.kind === "absent") process.exitCode = EXIT.notFound;
   if (isAbout) return print(reading.context);
-  showReading(address, reading);
+  showReading(address, reading, options);
   // With siblings, the output is not a value that belongs in the file.
   if (file !== undefined && reading.kind === "siblings") process.exitCode = EXIT.refused;
 }
 
-function showReading(address: string, reading: Reading): void {
+function showReading(address: string, reading: Reading, options: Options): void {
   switch (reading.kind) {
     case "absent":
       note(`hutch: ${visible(address)}: not found`);
@@ -74,11 +74,15 @@ function showReading(address: string, reading: Reading): void {
       if (process.stdout.isTTY) print();
       return;
     case "siblings":
-      showSiblings(address, reading.siblings, reading.context);
+      showSiblings(address, reading, options);
   }
 }
 
-function showSiblings(address: string, siblings: readonly SiblingAnswer[], context: string): void {
+function showSiblings(
+  address: string,
+  { siblings, context }: Extract<Reading, { kind: "siblings" }>,
+  options: Options,
+): void {
   print(
     styled("yellow", `${visible(address)} has ${siblings.length} concurrent values (siblings):`),
   );
@@ -88,7 +92,7 @@ function showSiblings(address: string, siblings: readonly SiblingAnswer[], conte
     print(`  ${styled("cyan", sibling.dot)}  ${value}`);
   }
   print("to keep one, write it with the context of this read:");
-  print(`  ${asCalled(commandToResolve(address, context))}`);
+  print(`  ${asCalled(commandToResolve(address, context))}${connectionFlags(options)}`);
 }
 
 /** The command is for copying into a shell, so the key is quoted and cannot be executed. */
@@ -133,7 +137,7 @@ export async function patchKey(address: string, change: string, options: Options
   const { bucket, key } = splitAddress(address);
   const reading = await connect(options).patch(bucket, key, change, writeOptions(options));
   if (options["json"] === true) print(JSON.stringify(readingAsJson(reading), null, 2));
-  else if (reading.kind !== "absent") showReading(address, reading);
+  else if (reading.kind !== "absent") showReading(address, reading, options);
 }
 
 export async function touchKey(address: string, options: Options): Promise<void> {
@@ -150,15 +154,19 @@ export async function deleteKey(address: string, options: Options): Promise<void
     throw new HutchError("usage", "Cannot take --dry-run or --detach; pass --prefix or --all too");
   const { bucket, key } = splitAddress(address);
   showWritten(await connect(options).delete(bucket, key, writeOptions(options)), options);
-  if (key.includes("*")) tellNoWildcard(bucket, key);
+  if (key.includes("*")) tellNoWildcard(bucket, key, options);
 }
 
 /** A key may contain a star, so the deletion is valid and its exit code stays 0. */
-function tellNoWildcard(bucket: string, key: string): void {
-  const prefix = key.slice(0, key.indexOf("*"));
-  const option = prefix === "" ? "--all" : `--prefix ${shellWord(prefix)}`;
+function tellNoWildcard(bucket: string, key: string, options: Options): void {
   note(`hutch: "*" is no wildcard, so at most the one key "${visible(key)}" was deleted`);
-  note(`to delete many keys: ${asCalled(`hutch delete ${bucket} ${option}`)}`);
+  const prefix = key.slice(0, key.indexOf("*"));
+  // The prefix of a pattern such as `*.tmp` selects keys that the pattern does not.
+  if (key !== `${prefix}*` || /[?[]/.test(prefix))
+    return note("many keys can be deleted only by a common prefix, not by a pattern");
+  const option = prefix === "" ? "--all" : `--prefix ${shellWord(prefix)}`;
+  const command = `hutch delete ${bucket} ${option}${connectionFlags(options)}`;
+  note(`to delete many keys: ${asCalled(command)}`);
 }
 
 function writeOptions(options: Options): WriteOptions {

@@ -1,12 +1,12 @@
 /** `hutch lease BUCKET/KEY -- COMMAND`: runs a command while holding a lease, for mutual exclusion. */
-import { messageOf } from "../../base/errors.ts";
+import { HutchError, messageOf } from "../../base/errors.ts";
 import { HutchClient } from "../../client/hutch-client.ts";
 import type { Lease } from "../../client/operations/lease.ts";
-import { splitAddress, urlsFrom } from "../console/connect.ts";
+import { connectionFlags, splitAddress, urlsFrom } from "../console/connect.ts";
 import { sendAs } from "../console/credentials.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { type Options, duration } from "../console/option-values.ts";
-import { note, visible } from "../console/terminal.ts";
+import { TypingMistake, note, visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
 import { CommandProcesses } from "./command-processes.ts";
 
@@ -27,7 +27,13 @@ export async function runLeased(
   const ttl = duration(options, "ttl", TTL_MS.min, TTL_MS.max) / 1000;
   const waitMs = duration(options, "wait", 0, WAIT_MS_MAX);
   const client = new HutchClient({ urls: urlsFrom(options), fetch: sendAs(options, 0) });
-  const lease = await client.bucket(bucket).lease(key, { ttl, wait: waitMs / 1000 });
+  const lease = await client
+    .bucket(bucket)
+    .lease(key, { ttl, wait: waitMs / 1000 })
+    .catch((thrown: unknown) => {
+      const isNotStrong = thrown instanceof HutchError && thrown.code === "bad-consistency";
+      throw isNotStrong ? notStrong(bucket, options) : thrown;
+    });
   if (lease !== undefined)
     try {
       return await runWith(lease, address, command);
@@ -36,6 +42,15 @@ export async function runLeased(
     }
   note(`hutch: another client holds ${visible(address)}; --wait 5m retries for five minutes`);
   process.exitCode = EXIT.temporary;
+}
+
+function notStrong(bucket: string, options: Options): TypingMistake {
+  return new TypingMistake(
+    `Cannot take a lease in bucket "${bucket}": it is not strong`,
+    `\`hutch buckets set ${bucket} --strong true${connectionFlags(options)}\` if that bucket is new; ` +
+      "otherwise make a new one strong, and take the lease there",
+    "bad-consistency",
+  );
 }
 
 /** Releases the lease. The command has already run, so its own result stands even if this fails. */

@@ -3,7 +3,7 @@ import { HutchError, messageOf } from "../../base/errors.ts";
 import type { LinkSummary } from "../../administration/reports.ts";
 import { confirm } from "../console/confirm.ts";
 import { ask } from "../console/answers.ts";
-import { ANSWER_TIMEOUT_MS, checkBucket, connect } from "../console/connect.ts";
+import { ANSWER_TIMEOUT_MS, checkBucket, connect, connectionFlags } from "../console/connect.ts";
 import { tokenFrom } from "../console/credentials.ts";
 import type { Options } from "../console/option-values.ts";
 import { shellWord } from "../console/shell-word.ts";
@@ -151,7 +151,8 @@ export async function unlink(bucket: string, options: Options): Promise<void> {
   } else
     note(
       `hutch: warning: bucket ${bucket} no longer uses ${visible(from)}, but its link to ${rest} continues; ` +
-        `to end it, run \`hutch unlink ${bucket} --from ${visible(shellWord(remaining[0]!.cluster))}\``,
+        `to end it, run \`hutch unlink ${bucket} --from ${visible(shellWord(remaining[0]!.cluster))}` +
+        `${connectionFlags(options)}\``,
     );
   if (implied.length > 0)
     note(`${implied.map(nameOf).join(", ")} was linked with it, and is unlinked too`);

@@ -79,5 +79,6 @@ async function refuseOccupied(
   throw new HutchError(
     "data-dir-unusable",
     `Cannot fetch into "${target.shown}": it contains "${foreign}"; choose an empty or new directory`,
+    { data: { place: target.shown } },
   );
 }

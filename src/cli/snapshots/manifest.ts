@@ -99,6 +99,6 @@ function isListOf<Item>(json: unknown, isItem: (item: unknown) => item is Item):
 function damaged(shown: string): HutchError {
   return new HutchError(
     "data-corrupt",
-    `Cannot use "${shown}": the file is damaged; remove its snapshot with \`hutch snapshot rm\``,
+    `Cannot use "${shown}": the file is damaged; \`hutch snapshot rm NAME --from PLACE\` removes its upload`,
   );
 }

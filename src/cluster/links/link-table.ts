@@ -94,8 +94,8 @@ export class LinkTable {
 }
 
 const WHY_RESTORED =
-  "this cluster was rolled back to an earlier time, and may hold keys that were deleted since; empty " +
-  "it, or set the links again to merge, in each cluster: the others send all only then";
+  "this cluster was rolled back to an earlier time, and may hold keys that were deleted since; to merge the " +
+  "clusters, which can bring those keys back, set the links again in each of them, as `hutch link` does";
 export const WHY_FORKED =
   "this cluster is a fork (--fork-cluster), and the links of a fork are off";
 

@@ -120,7 +120,7 @@ describe("hutch layout", () => {
       "change    on the way to version 7; reads use version 6",
       "          4 of 4 nodes have acknowledged, 1 have handed over  █████",
       "          this node has handed over 12 of 40 replicas, 1.0 MiB",
-      "          waiting for n3: start it, or remove or replace it",
+      "          waiting for n3: start it, or replace or remove it if it is lost",
     ]);
     expect(changeText(change)).toBe("waiting for n3");
     expect(changeText({ ...change, waitingFor: [] })).toBe(

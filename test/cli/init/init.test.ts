@@ -199,6 +199,9 @@ test("a changed original reaches the machines, but an edited copy is kept and na
   const all = files();
   expect(all["a/cluster.keys"]).toBe(all["operator/cluster.keys"]!);
   expect(all["b/cluster.keys"]).toBe("edited");
+  fs.rmSync(at("b/cluster.keys"));
+  run({});
+  expect(files()["b/cluster.keys"]).toBe(all["operator/cluster.keys"]!);
 });
 
 test("relative secrets lie beside the configuration, unless the working directory has them", () => {

@@ -90,8 +90,12 @@ test("an import does not resume into a bucket that was dropped, although it is i
 test("an import of increments does not start over by itself when its file has changed", async () => {
   const file = await interruptedImport("hits", { patch: { increment: 1 } });
   appendFileSync(file, "\n");
-  expect(expectExit(await store.run("import", "hits", file), 78).stderr).toContain("increments");
+  expect(expectExit(await store.run("import", "hits", file), 78).stderr).toContain(
+    "--from-line 1 starts over and applies all increments again, and --from-line 20 imports only the rest",
+  );
   expect((await store.listed("hits"))["k00"]).toBe("1");
+  expectExit(await store.run("import", "hits", file, "--from-line", "20"), 0);
+  expect([(await store.listed("hits"))["k00"], await keyCount("hits")]).toEqual(["1", KEY_COUNT]);
 });
 
 test("a restore and an export start over when the bucket was dropped, and an export after 20 hours", async () => {

@@ -41,6 +41,6 @@ test("what the system says of a file or folder is told in words, once, with its 
   const ports = ["--listen", listen!, "--peer", peer!];
   const folder = await hutch(["serve", "--data-dir", "/nosuch/deep", ...ports]);
   expect(folder.exitCode).toBe(73);
-  expect(folder.stderr).toContain("try: --data-dir DIR");
+  expect(folder.stderr).toContain("another --data-dir DIR");
   expect(folder.stderr).toStartWith('hutch: Cannot open data directory "/nosuch/deep": no such');
 });

@@ -224,6 +224,19 @@ describe("in a directory", () => {
     expect((await run(fetching)).exitCode).toBe(73);
   });
 
+  test("the advice for a damaged manifest removes the upload, and no snapshot of a node", async () => {
+    const place = await placeWithOldSnapshot("bad-manifest");
+    await take("old");
+    const folder = join(place, "node-snapshots", "old");
+    for (const name of fs.readdirSync(folder)) fs.writeFileSync(join(folder, name), "damaged");
+    const { stderr } = await run(`verify ${place}`);
+    const [, advised] = /`hutch snapshot (rm[^`]*)`/.exec(stderr)!;
+    const removal = advised!.replace("NAME", "old").replace("PLACE", place);
+    expect((await run(`${removal} --yes`)).exitCode).toBe(0);
+    expect([await statesIn(place), localSnapshots().includes("old")]).toEqual([[], true]);
+    await run("rm old --yes");
+  });
+
   test("a file with a known name and length but other content is uploaded again", async () => {
     const place = join(directory, "reused-numbers");
     await take("first --node n1");

@@ -361,14 +361,35 @@ function shareOfAHighN(seed: number): void {
   match(findingOf(cluster, "join-waits")!.message, /about 0.6 MiB/);
 }
 
+function untilStaged(cluster: SimCluster): void {
+  const isStaged = (index: number): boolean => cluster.clusterOf(index).view.state.staged.size > 0;
+  while (![0, 1, 2].some(isStaged)) cluster.world.run(10);
+}
+
 function deadNewcomer(seed: number): void {
   const cluster = formed(seed, 3);
   const dead = cluster.add();
-  const isStaged = (index: number): boolean => cluster.clusterOf(index).view.state.staged.size > 0;
-  while (![0, 1, 2].some(isStaged)) cluster.world.run(10);
+  untilStaged(cluster);
   cluster.destroy(dead);
   cluster.add();
   untilMembers(cluster, ["n1", "n2", "n3", "n5"]);
+}
+
+function uncallableNewcomer(seed: number): void {
+  const cluster = formed(seed, 3);
+  const silent = cluster.add();
+  untilStaged(cluster);
+  cluster.crash(silent);
+  cluster.waitFor("the finding", () => findingOf(cluster, "join-waits") !== undefined, WAIT_MS_MAX);
+  const { remedy } = findingOf(cluster, "join-waits")!;
+  const changes = [{ id: "n4", action: "join" }];
+  const { text } = sendJson(cluster, "POST", "/v1/cluster/layout/preview", { changes });
+  for (const advice of [remedy, text]) {
+    match(advice, /start n4 if it has stopped/);
+    doesNotMatch(advice, /force/);
+  }
+  cluster.restart(silent);
+  untilMembers(cluster, ["n1", "n2", "n3", "n4"]);
 }
 
 function newcomerWithoutReport(seed: number): void {
@@ -457,6 +478,8 @@ function twinsAreMembers(seed: number): void {
 }
 
 export const FIT_SCENARIOS = {
+  "a new node that cannot be called is not to be forced in, and joins once it can":
+    uncallableNewcomer,
   "a higher n that cannot fit is refused by PATCH, PUT and DELETE, and changes nothing":
     higherNByEveryRoute,
   "a restore raises n only if that fits": restoredN,

@@ -66,6 +66,24 @@ describe("joins", () => {
     expect(versionOf(cluster)).toBe(2);
   });
 
+  test("a member without its volume is first told to mount it, and is whole again then", () => {
+    const cluster = formed("unmounted");
+    const written = fill(cluster, 5);
+    cluster.crash(2);
+    cluster.world.run(NOTICE_MS);
+    const bare = cluster.names.length;
+    cluster.mayEnd.add(bare);
+    cluster.add({ nodeId: "n3" }, "bare");
+    cluster.waitFor("it is refused", () => cluster.endings.has(bare), NOTICE_MS);
+    expect(String(cluster.endings.get(bare))).toMatch(
+      /"n3"\. If this node is that member, .*volume mounted.*--replace n3.*--force.*--node-id/,
+    );
+    cluster.gone.add(bare);
+    cluster.restart(2);
+    expectWhole(cluster);
+    expectAll(cluster, written);
+  });
+
   test("a node under the name of another is refused, and says why", () => {
     const cluster = formed("namesake");
     const written = fill(cluster, 5);
@@ -217,6 +235,11 @@ describe("leaves", () => {
     cluster.restart(1);
     cluster.waitFor("it is refused", () => cluster.endings.has(1), NOTICE_MS);
     expect((cluster.endings.get(1) as HutchError).code).toBe("data-refused");
+    expect(String(cluster.endings.get(1))).toContain("empty data directory to join again");
+    cluster.gone.add(1);
+    cluster.add({ nodeId: "n2" }, "emptied");
+    expectWhole(cluster);
+    expectAll(cluster, written);
   });
 
   test("a leave that leaves fewer than n nodes is refused unless forced", () => {
@@ -224,6 +247,7 @@ describe("leaves", () => {
     const written = fill(cluster, 20);
     const refused = post(cluster, 0, "/v1/cluster/nodes/n3/leave");
     expect(codeOf(refused)).toBe("409 would-underreplicate");
+    expect(refused.text).toContain("accept fewer replicas with --force");
     cluster.mayEnd.add(2);
     expect(post(cluster, 0, "/v1/cluster/nodes/n3/leave", { force: true }).status).toBe(202);
     cluster.waitFor("it has left", () => cluster.gone.has(2), 30_000);

@@ -170,6 +170,8 @@ function underreplication(
   const remedies = [
     ...(lost === undefined || isMajorityUp(view) ? ["add a node first"] : []),
     ...(lost === undefined ? [] : [replacementAdvice(view, lost)]),
+    // Force also overrides a missing majority, for which the advice above has its warning.
+    ...(isMajorityUp(view) ? ["accept fewer replicas with --force"] : []),
   ];
   const detail =
     `Cannot go from ${before} to ${nodes}: ${n} replicas of each key need ${n} nodes; ` +
@@ -188,7 +190,7 @@ function objectionTo(change: LayoutChange, view: ClusterView): Objection | undef
   if (change.kind === "leave" && !view.isUp(change.node)) {
     const detail =
       `Cannot let node "${view.nameOf(change.node)}" leave: it is down and cannot hand over what ` +
-      "it holds; start it, or remove or replace it";
+      "it holds; start it, or remove or replace it if it is lost for good";
     return { code: "unavailable", detail };
   }
   if (change.kind !== "unknown") return undefined;

@@ -4,6 +4,7 @@ import type { Layout } from "../../../ring/layout.ts";
 import {
   type EstimatingNode,
   type RecentCount,
+  reachAdvice,
   shortageText,
   shortagesOf,
 } from "../../membership/layout/space-estimate.ts";
@@ -15,7 +16,11 @@ export async function spaceObjections(
 ): Promise<Objection[]> {
   const [shortage] = await shortagesOf(node, next, { recent });
   if (shortage === undefined) return [];
-  const remedy = shortage.kind === "silent" ? "start it" : "add a node or free disk space";
-  const detail = `${shortageText(shortage)}; ${remedy} first, or pass --force`;
+  // A forced change would wait for a new node that cannot be called.
+  const remedy =
+    shortage.kind === "silent"
+      ? reachAdvice(shortage.name)
+      : "add a node or free disk space first, or pass --force";
+  const detail = `${shortageText(shortage)}; ${remedy}`;
   return [{ code: "layout-conflict", detail }];
 }

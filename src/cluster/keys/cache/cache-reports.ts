@@ -82,7 +82,8 @@ export class CacheReports {
     if (down !== undefined)
       throw new HutchError(
         "unavailable",
-        `Cannot flush the cache "${bucket}": node "${down}" does not respond; start it or remove it first`,
+        `Cannot flush the cache "${bucket}": node "${down}" does not respond; ` +
+          "start it, or remove it if it is lost for good",
       );
     this.caches.flush(bucket);
     const silent = await this.firstSilent(concatBytes(FLUSH, utf8(bucket)));

@@ -116,7 +116,7 @@ export class Caches {
     if (memory.allowedBytes < memory.bytesMax)
       throw cacheFull(
         `the node has memory for ${formatSizeBytes(memory.allowedBytes)} of bucket "${bucket.name}"; ` +
-          "raise memory-limit, or delete another cache",
+          "raise memory-limit",
       );
     throw cacheFull(`bucket "${bucket.name}" is full, and its policy allows no eviction`);
   }

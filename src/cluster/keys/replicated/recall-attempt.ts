@@ -94,7 +94,8 @@ export function expectClaimHeld(node: LocalNode, claim: Claim): void {
   if (!claim.isCancelled || isRemembered(node, claim.entryKey)) return;
   throw new HutchError(
     "write-indeterminate",
-    "Cannot tell whether the write is applied: another attempt with its Idempotency-Key is under way; retry it",
+    "Cannot tell whether the write is applied: another attempt with its Idempotency-Key is under way; " +
+      "retry it only with that Idempotency-Key",
   );
 }
 
@@ -125,6 +126,6 @@ function claimantSilent(name: string): HutchError {
   return new HutchError(
     "write-indeterminate",
     `Cannot tell whether the write is applied: node "${name}" has begun an attempt with its Idempotency-Key, ` +
-      "and does not respond; retry it when that node is back",
+      "and does not respond; retry it when that node is back, and only with that Idempotency-Key",
   );
 }

@@ -17,7 +17,7 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import { hear, survey } from "../../peers/topics.ts";
 import { EarlyReplacements } from "./early-replacements.ts";
 import type { Proposal } from "./layout-vote.ts";
-import { type Shortage, shortageText, shortagesOf } from "./space-estimate.ts";
+import { type Shortage, reachAdvice, shortageText, shortagesOf } from "./space-estimate.ts";
 
 export type Join = Extract<LayoutChange, { readonly kind: "join" }>;
 
@@ -149,15 +149,12 @@ export class JoinAdmission {
       join.replaces === undefined
         ? `\`hutch layout stage --node ${name} --action join\` and \`hutch layout apply --force\``
         : `\`hutch replace ${view.nameOf(join.replaces)} --with ${name} --force\``;
-    const repair =
+    // A forced change would wait for a new node that cannot be called.
+    const remedy =
       shortage.kind === "silent"
-        ? `check the peer address of ${name}`
-        : `give ${shortage.name} more disk space`;
-    const obstacle = {
-      name,
-      reason: shortageText(shortage),
-      remedy: `${repair}, or force the join with ${force}`,
-    };
+        ? reachAdvice(shortage.name)
+        : `give ${shortage.name} more disk space, or force the join with ${force}`;
+    const obstacle = { name, reason: shortageText(shortage), remedy };
     const wasStaged = isOrphan || request?.obstacle === undefined;
     this.#remember({
       join,

@@ -321,12 +321,14 @@ export function nameTaken(
       `Cannot let the node in: another one is called "${name}"${isElsewhere ? ", and is up" : ""}; ` +
         namesakeAdvice(name, replaces, view),
     );
+  const warning =
+    view === undefined || isMajorityUp(view) ? "" : `${PARTITION_WARNING}; only then `;
   return new HutchError(
     "duplicate-node-id",
-    `Cannot let the node in: another one is called "${name}"; use another name, the data ` +
-      `directory that belongs to it, or --replace ${name} if that one is lost for good; where ` +
-      `one node cannot be given a flag, as in a StatefulSet, run \`hutch remove ${name} --force\` ` +
-      "and start this node again",
+    `Cannot let the node in: another one is called "${name}". If this node is that member, start it with its ` +
+      `own data directory; is its volume mounted? If that is lost for good, start it with \`--replace ${name}\`; ` +
+      `where one node cannot be given a flag, as in a StatefulSet, ${warning}run \`hutch remove ${name} --force\` ` +
+      "and start this node again. If this is a new node, give it a name of its own with --node-id NAME",
   );
 }
 

@@ -146,6 +146,11 @@ export function shortageText(shortage: Shortage): string {
   );
 }
 
+/** The remedy for a new node that is silent. */
+export function reachAdvice(name: string): string {
+  return `start ${name} if it has stopped, or else check its \`advertise\` and the firewall of its peer port`;
+}
+
 function movementsTo({ view, cluster }: EstimatingNode, next: Layout): Movement[] {
   if (next.copies !== undefined)
     return [

@@ -313,8 +313,7 @@ export class BucketAdmin {
       );
     if (caches.some(({ bucket, keys }) => bucket === name && keys > 0))
       throw notEmpty(
-        `make the cache "${name}" a bucket that keeps its keys: it holds some; delete it ` +
-          "first, which empties it",
+        `make the cache "${name}" a bucket that keeps its keys: it holds some; use a new bucket`,
       );
   }
 
@@ -367,7 +366,7 @@ export class BucketAdmin {
   ): Promise<void> {
     if (!wanted.strong) {
       if (await isProvenEmpty(this.listing, this.node.buckets.served(name))) return;
-      throw notEmpty(`change "strong": bucket "${name}" holds keys; delete them first`);
+      throw notEmpty(`change "strong": bucket "${name}" holds keys; use a new bucket`);
     }
     const { config } = this.node;
     if (!config.isDurable) throw notStrong("this node runs with fsync=os, and promises nothing");
