@@ -46,12 +46,28 @@ hutch: a cluster of 3 nodes is running
 
 - **Values** are raw bytes. A bucket needs no creation.
 - **The key** is the rest of the path after the bucket, percent-decoded once, and must be UTF-8. See also [unusual keys and requests](#unusual-keys-and-requests).
-- **Parameters.** Most [headers](#http-headers) can be sent as query parameters instead, such as \`?ttl=60\`. A misspelt parameter (\`?tll=60\`) is HTTP 400, and other unknown parameters are ignored.
+- **Parameters.** Most [headers](#http-headers) can be sent as query parameters instead, such as \`?ttl=60\`. See also [options that a route does not take](#options-that-a-route-does-not-take).
 - **Responses** carry \`X-Request-Id\`, \`X-Node\` and \`Cache-Control: no-store\`. \`HEAD\` is \`GET\` without the body.
 - **Errors** are problem documents (RFC 9457) with a stable [\`code\`](#codes).
 - **Roles** apply if the cluster has [tokens](security.md#tokens).`;
 
-const TAIL = `## Unusual keys and requests
+const TAIL = `## Options that a route does not take
+
+One rule holds for all routes on keys or on a bucket. It covers headers, parameters, and the fields of a body that the route does not expect.
+
+| the option | examples | result |
+| --- | --- | --- |
+| would prevent or narrow a write | \`?dry-run=1\` on a DELETE, a condition on a batch, \`?after\` on a deletion by prefix | HTTP 400, and nothing is changed |
+| is a misspelt parameter of the route | \`?tll=60\` on a PUT | HTTP 400 |
+| cannot change the result | a TTL or an idempotency key on a read, a timeout, your own parameter on one key | nothing |
+| is any other, or a near spelling | \`?prefix\` on an export, \`Idempotency-Key\` on an import, \`X-Consistency-Level\` | The request is served without it, and \`X-Ignored\` names it. The node logs \`option_ignored\` once for each route and option. |
+
+- The first row applies to no read, and to no level, session, TTL or idempotency key. So a wrapper may send these with every call.
+- An option that is empty or off counts as absent, but a bare or empty \`dry-run\` is on. \`If-Match\` and \`If-None-Match\` are refused even when empty.
+- \`?reverse\`, \`?values\` and \`?explain\` need no value. \`?force\` and \`?all\` do.
+- The query of a Redis command in the path holds further arguments of that command.
+
+## Unusual keys and requests
 
 - A URL cannot carry the segments \`.\` and \`..\`, or bytes that are not UTF-8: \`%FF\` is HTTP 400, and the raw byte arrives as U+FFFD. Send such a key in base64url, with \`/v1/kv64\` or \`/v1/touch64\` in place of \`/v1/kv\` or \`/v1/touch\`.
 - Some [proxies](behind-a-proxy.md#traefik) merge the slashes of \`//\`. Send a key with \`//\` or a leading \`/\` in base64url too, as hutch's own clients do.
@@ -150,6 +166,18 @@ function sectionText(group: Group, calls: readonly Call[], told: Map<string, str
   return `${head}\n${lines.join("\n")}\n${examplesText(calls)}`;
 }
 
+const EXPIRY_NOTE = "`X-TTL` or `X-Expires-At` is the expiry of each put that has none of its own.";
+
+/** What the table of routes does not say of a call. */
+const NOTES: Readonly<Record<string, string>> = {
+  "GET /v1/kv/{bucket}/{key}":
+    "A value whose type does not satisfy `Accept` is HTTP 406. JSON satisfies `text/*`, and a value without a type, or of `text/plain` or `application/octet-stream`, satisfies any `Accept`.",
+  "GET /v1/kv/{bucket}":
+    "A listing reads a quorum of each partition, whatever the level. `complete` says that no page follows. `partial` says that some partitions had no quorum, so keys may be missing or stale. `X-Ignored` then names a level above `ONE`, unless a stream has already begun.",
+  "POST /v1/batch": `After a timeout or a failed operation, repeat the whole batch unchanged, under the same \`Idempotency-Key\`. Writes are recognised by their position, so a batch of only the failed ones can apply them twice. ${EXPIRY_NOTE} A patch does not take it.`,
+  "POST /v1/import/{bucket}": `${EXPIRY_NOTE} A patch or an exported record does not take it. Exported records are stored at a quorum, and \`X-Ignored\` names a level that asks for more.`,
+};
+
 function callText({ name, operation }: Call, told: Map<string, string>): string {
   const { summary, parameters, requestBody, responses } = operation;
   const lines = [`\n### ${name}\n`, `${summary}. Role \`${operation["x-role"]}\`.\n`];
@@ -170,6 +198,7 @@ function callText({ name, operation }: Call, told: Map<string, string>): string 
     lines.push(`- **${title}** ${before === undefined ? text : `as ${linkTo(before)}`}`);
     if (before === undefined) told.set(text, name);
   }
+  if (NOTES[name] !== undefined) lines.push(`\n${NOTES[name]}`);
   return `${lines.join("\n")}\n${examplesText([{ name }])}`;
 }
 

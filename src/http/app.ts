@@ -17,7 +17,8 @@ import { problemAnswer, sendsAway } from "./exchange/answers.ts";
 import { type CallRule, Exchange } from "./exchange/exchange.ts";
 import { answerWhen, problemOf } from "./exchange/late-answer.ts";
 import type { HttpServer } from "./request/request-context.ts";
-import { refuseConditions } from "./exchange/headers.ts";
+import { withIgnored } from "./exchange/ignored.ts";
+import { OptionRule, parametersOf } from "./exchange/option-rule.ts";
 import { traced } from "./exchange/request-span.ts";
 import { measured } from "./exchange/request-times.ts";
 import { answerPassed, atNamedNode, isOfOneNode } from "./exchange/named-node.ts";
@@ -27,7 +28,7 @@ import { accessRuleOf } from "./gate/access.ts";
 import { type Audit, isAct } from "./gate/audit.ts";
 import { Cors } from "./gate/cors.ts";
 import { Guard } from "./gate/guard.ts";
-import { type Dispatch, answerRequests } from "./keys/request-batch.ts";
+import { type Dispatch, REQUEST_BATCH_OPTIONS, answerRequests } from "./keys/request-batch.ts";
 import { twinsOf } from "./request/header-schema.ts";
 import { ROUTES } from "./routes.ts";
 import { ParameterNames } from "./text/parameter-names.ts";
@@ -126,39 +127,38 @@ interface HandlerRule extends AccessRule {
   readonly bucketOffset: number;
   readonly call: CallRule | undefined;
   readonly parameters: ParameterNames;
+  readonly options: OptionRule;
   readonly handle: Handler;
 }
 
+const KNOWN_PARAMETERS: ReadonlySet<string> = new Set(
+  ROUTES.filter(({ data }) => data !== undefined).flatMap(parametersOf),
+);
+
 function ruleOf(route: Route, audit: Audit): HandlerRule {
-  const { method, query, headers } = route;
-  // A GET that ignores these headers changes nothing, and the key routes read them themselves.
-  const isOpen = method === "GET" || headers?.shape["if-match"] !== undefined;
+  const { query } = route;
+  const rule = plainRule(route);
   const placed = isOfOneNode(route) ? atNamedNode(route.handle) : route.handle;
-  const strict = isOpen ? placed : withoutConditions(placed);
+  const strict = rule.options.around(placed);
   const handle = isAct(route) || route.isAudited === true ? audit.around(strict) : strict;
-  return { ...plainRule(route), handle: query === undefined ? handle : afterQuery(query, handle) };
+  return { ...rule, handle: query === undefined ? handle : afterQuery(query, handle) };
 }
 
 function plainRule(route: Route): HandlerRule {
-  const { method, path, query, headers, handle } = route;
-  const names = Object.keys({ ...query?.shape, ...route.parameters?.shape });
-  const parameters = new ParameterNames(names, headers === undefined ? [] : twinsOf(headers));
-  const bucketOffset = admissionOffsetOf(route);
+  const { method, path, query, headers, data, handle } = route;
+  const isStrict = (name: string): boolean => data?.forgives?.includes(name) !== true;
+  const names = Object.keys({ ...query?.shape, ...route.parameters?.shape }).filter(isStrict);
+  const twins = headers === undefined ? [] : twinsOf(headers).filter(([, name]) => isStrict(name));
+  const options = new OptionRule(route, KNOWN_PARAMETERS);
   return {
     ...accessRuleOf(route),
     name: `${method} ${path}`,
     path,
-    bucketOffset,
+    bucketOffset: admissionOffsetOf(route),
     call: callRuleOf(route),
-    parameters,
-    handle,
-  };
-}
-
-function withoutConditions(handle: Handler): Handler {
-  return (exchange, context) => {
-    refuseConditions(exchange);
-    return handle(exchange, context);
+    parameters: new ParameterNames(names, twins),
+    options,
+    handle: options.around(handle),
   };
 }
 
@@ -239,16 +239,26 @@ function answerBy(
   try {
     guard.admit(exchange);
     exchange.services.access?.admit(exchange, rule);
+    if (rule.options.isPlain(exchange)) return inTurn(rule, exchange, context);
     if (exchange.hasQuery && !rule.parameters.isEmpty) rule.parameters.check(exchange.query);
-    const call = (exchange.callRule = callRuleFor(exchange, rule.call));
-    const lane = call && heavyLaneOf(exchange, call);
-    if (call === undefined || lane === undefined) return admitted(rule, exchange, context);
-    return inLane(exchange, call, lane, () => admitted(rule, exchange, context));
+    rule.options.check(exchange);
+    return withIgnored(exchange, inTurn(rule, exchange, context));
   } catch (thrown) {
     return problemOf(exchange, thrown);
   } finally {
     exchange.isAsynchronous = true;
   }
+}
+
+function inTurn(
+  rule: HandlerRule,
+  exchange: Exchange,
+  context: Context,
+): Response | Promise<Response> {
+  const call = (exchange.callRule = callRuleFor(exchange, rule.call));
+  const lane = call && heavyLaneOf(exchange, call);
+  if (call === undefined || lane === undefined) return admitted(rule, exchange, context);
+  return inLane(exchange, call, lane, () => admitted(rule, exchange, context));
 }
 
 function admitted(
@@ -293,11 +303,17 @@ const NO_ROUTE: HandlerRule = {
   role: "none",
   checksScopes: true,
   parameters: new ParameterNames([], []),
+  options: new OptionRule({ method: "GET" }, KNOWN_PARAMETERS),
   handle: noSuchRoute,
 };
 
 /** Each item has its own access rule and admission. */
-const REQUEST_BATCH: HandlerRule = { ...NO_ROUTE, name: "POST /v1/batch", path: "/v1/batch" };
+const REQUEST_BATCH: HandlerRule = {
+  ...NO_ROUTE,
+  name: "POST /v1/batch",
+  path: "/v1/batch",
+  options: new OptionRule(REQUEST_BATCH_OPTIONS, KNOWN_PARAMETERS),
+};
 
 function isRequestBatch(request: Request): boolean {
   if (request.method !== "POST" || request.headers.get("content-type") !== BATCH_TYPE) return false;

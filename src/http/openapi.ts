@@ -157,7 +157,7 @@ function bodyOf({
 }
 
 function answersOf(route: Route, { bodies, headers = [] }: Operation): Json {
-  const own = [...(route.responseHeaders ?? []), ...headers];
+  const own = [...(route.responseHeaders ?? []), ...headers, ...ofData(route)];
   return Object.fromEntries(
     Object.entries(route.answers).map(([status, description]) => {
       const content = bodies[Number(status)];
@@ -169,6 +169,10 @@ function answersOf(route: Route, { bodies, headers = [] }: Operation): Json {
       ];
     }),
   );
+}
+
+function ofData({ data }: Route): ResponseHeader[] {
+  return data === undefined ? [] : ["X-Ignored"];
 }
 
 function responseOf(
@@ -208,7 +212,7 @@ function problemsOf(route: Route, { bodies, headers = [] }: Operation): Json {
         responseOf(
           String(status),
           names.join(", "),
-          STATUSES_WITH_STATE.includes(status) ? ofKey : [],
+          [...(STATUSES_WITH_STATE.includes(status) ? ofKey : []), ...ofData(route)],
           content,
         ),
       ];

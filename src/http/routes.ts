@@ -36,8 +36,11 @@ import { openApiRoute } from "./openapi.ts";
 import { READ_RESPONSE_HEADERS, WRITE_RESPONSE_HEADERS } from "./exchange/response-headers.ts";
 import type { Route } from "./exchange/route.ts";
 import {
+  BUCKET_READ,
   JSON_PROBLEMS,
+  KEY_DELETE,
   KEY_PROBLEMS,
+  KEY_WRITE,
   PUT_ANSWERS,
   VALUE_BODY,
   WRITE_PROBLEMS,
@@ -79,6 +82,7 @@ const READ_QUERY_PARAMETERS = z.object({
 const WRITE = {
   role: "write",
   cost: { kind: "write" },
+  data: KEY_WRITE,
   headers: WRITE_HEADERS,
   responseHeaders: WRITE_RESPONSE_HEADERS,
   problems: WRITE_PROBLEMS,
@@ -90,6 +94,7 @@ const ONE_KEY = [
     method: "GET",
     role: "read",
     cost: { kind: "read" },
+    data: { target: "key", writes: "never" },
     summary: "Read a key",
     summary64: "Read a key given in base64url",
     headers: READ_HEADERS,
@@ -112,6 +117,7 @@ const ONE_KEY = [
     method: "PATCH",
     role: "write",
     cost: { kind: "write", mayBeHeavy: true },
+    data: KEY_WRITE,
     summary: "Update a counter, set or map (a CRDT; plain JSON in a strong bucket or a cache)",
     summary64: "Update a counter, set or map whose key is given in base64url",
     headers: PATCH_HEADERS,
@@ -126,6 +132,7 @@ const ONE_KEY = [
     summary: "Delete a key",
     summary64: "Delete a key given in base64url",
     ...WRITE,
+    data: KEY_DELETE,
     answers: { 204: "deleted, or already absent" },
     handle: removeKey,
   },
@@ -148,11 +155,17 @@ const keyRoutes: readonly Route[] = [
     path: "/v1/kv/{bucket}",
     summary: "Write a value under a generated key",
     ...WRITE,
+    data: { ...KEY_WRITE, forgives: ["prefix"] },
+    parameters: z.object({
+      prefix: z.string().optional().describe("the text that the key begins with"),
+    }),
     body: VALUE_BODY,
     answers: { 201: "written; Location has the key" },
     handle: postKey,
   },
 ];
+
+const EXPIRY_PARAMETERS = ["ttl", "expires-at"];
 
 const manyKeysRoutes: readonly Route[] = [
   {
@@ -161,6 +174,7 @@ const manyKeysRoutes: readonly Route[] = [
     role: "read",
     cost: { kind: "list", mayBeHeavy: true },
     summary: "List keys in byte order",
+    data: BUCKET_READ,
     query: LIST_QUERY,
     answers: { 200: "a page of JSON, or a stream of NDJSON" },
     problems: ["bad-bucket", "bad-cursor", "not-acceptable", "unavailable", "overloaded"],
@@ -173,6 +187,7 @@ const manyKeysRoutes: readonly Route[] = [
     cost: { kind: "batch", mayBeHeavy: true },
     checksScopes: true,
     summary: "Run a batch of independent operations, not atomically",
+    data: { target: "named", writes: "sometimes", forgives: EXPIRY_PARAMETERS },
     headers: BATCH_HEADERS,
     body: jsonBody("the operations", BATCH_BODY),
     answers: { 200: "a result per operation, in their order" },
@@ -186,6 +201,7 @@ const manyKeysRoutes: readonly Route[] = [
     cost: { kind: "stream" },
     summary: "Export all keys with their version vectors",
     isAudited: true,
+    data: BUCKET_READ,
     query: EXPORT_QUERY,
     answers: { 200: "a stream of NDJSON" },
     problems: ["bad-bucket", "not-acceptable", "unavailable", "overloaded"],
@@ -197,6 +213,7 @@ const manyKeysRoutes: readonly Route[] = [
     role: "write",
     cost: { kind: "batch", mayBeHeavy: true, inFlightMs: 4 },
     summary: "Import records, or merge exported ones",
+    data: { target: "range", writes: "always", forgives: EXPIRY_PARAMETERS },
     headers: IMPORT_HEADERS,
     query: IMPORT_QUERY,
     body: {
@@ -216,6 +233,7 @@ const manyKeysRoutes: readonly Route[] = [
     role: "read",
     // It has no `cost`: thousands may wait for a slow node as they open, and would hold all slots of admission.
     summary: "Stream the changes of a bucket, from now or from an earlier time",
+    data: BUCKET_READ,
     headers: WATCH_HEADERS,
     query: WATCH_QUERY,
     answers: {

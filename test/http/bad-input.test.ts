@@ -117,10 +117,10 @@ describe("HTTP and headers", () => {
 
   test("an impossible Accept is 406", async () => {
     const f = fixture();
-    await f.send("PUT /v1/kv/demo/a", "x", { "Content-Type": "text/plain" });
+    await f.send("PUT /v1/kv/demo/a", "x", { "Content-Type": "text/css" });
     const png = { Accept: "image/png" };
     await refused(f, "GET /v1/kv/demo/a", 406, "not-acceptable", png);
-    await refused(f, "GET /v1/kv/demo/a", 406, "not-acceptable", { Accept: "text/plain;q=0" });
+    await refused(f, "GET /v1/kv/demo/a", 406, "not-acceptable", { Accept: "text/css;q=0" });
     for (const path of [
       "/v1/kv/demo",
       "/v1/buckets",
@@ -138,7 +138,7 @@ describe("HTTP and headers", () => {
       { ...png, ...JSON_TYPE },
       '{"ops":[]}',
     );
-    for (const accept of ["text/*", "*/*;q=0.1", "image/png, text/plain;q=0.5"]) {
+    for (const accept of ["text/*", "*/*;q=0.1", "image/png, text/css;q=0.5"]) {
       expect((await f.send("GET /v1/kv/demo/a", null, { Accept: accept })).status).toBe(200);
     }
   });

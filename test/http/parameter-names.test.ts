@@ -4,13 +4,13 @@ import { twinsOf } from "../../src/http/request/header-schema.ts";
 import { ROUTES } from "../../src/http/routes.ts";
 import { fixture, problemOf } from "./fixture.ts";
 
-const KNOWING = ROUTES.map(({ method, path, query, parameters, headers }) => ({
+const KNOWING = ROUTES.map(({ method, path, query, parameters, headers, data }) => ({
   line: `${method} ${path.replaceAll(/\{\w+\}/g, "demo")}`,
   names: [
     ...Object.keys(query?.shape ?? {}),
     ...Object.keys(parameters?.shape ?? {}),
     ...(headers === undefined ? [] : twinsOf(headers).map(([, name]) => name)),
-  ],
+  ].filter((name) => !data?.forgives?.includes(name)),
 })).filter(({ names }) => names.length > 0);
 
 describe("a parameter that is nearly known", () => {

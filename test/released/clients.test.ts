@@ -5,6 +5,7 @@ import { HutchClient } from "../../src/client/index.ts";
 import { NodeProcess, withDirectory, withNode } from "../harness/node-process.ts";
 import { checkOut, lackingHistory } from "./program.ts";
 import { RELEASES } from "./releases.ts";
+import { ignoredOptions } from "../support/ignored-options.ts";
 import { testUnless } from "../harness/skips.ts";
 
 const BEFORE_TOUCHES = ["97ae4f1", "1f0a7ed", "27fe801", "f7d7dc4", "63d81f5"];
@@ -28,6 +29,22 @@ async function useIt(client: HutchClient): Promise<void> {
   expect(await Array.fromAsync(bucket.keys())).toHaveLength(200);
 }
 
+/** Each kind of request, from a client that adds its options to all. */
+async function useOptions(client: HutchClient): Promise<void> {
+  const bucket = client.bucket<number>("options");
+  await client.ensure?.({ options: { ttl: "2h" } });
+  await times(3, (key) => bucket.put(`${key}`, key));
+  await times(3, (key) => bucket.has(`${key}`));
+  await bucket.patch("n", { increment: 1 });
+  await bucket.add?.(1, { prefix: "added/" });
+  await bucket.touch?.("1", { ttl: 9000 });
+  await bucket.delete("2");
+  await bucket.batch([{ op: "put", key: "b", value: 1 }]);
+  await Array.fromAsync(bucket.entries());
+  for await (const _ of bucket.watch?.({ since: "0" }) ?? []) break;
+  await (await bucket.deletePrefix?.("added/"))?.done();
+}
+
 for (const release of RELEASES.map((path) => basename(path)))
   testUnless(lackingHistory(release))(
     `the client and the node of ${release} each work with the current one`,
@@ -35,7 +52,12 @@ for (const release of RELEASES.map((path) => basename(path)))
       withDirectory(async (directory) => {
         const checkout = await checkOut(release, join(directory, "released"));
         const released = await import(join(checkout, "src/client/index.ts"));
-        await withNode(({ url }) => useIt(new released.HutchClient({ urls: [url] })));
+        await withNode(async (current) => {
+          await useIt(new released.HutchClient({ urls: [current.url] }));
+          const options = { consistency: "ALL", session: true, timeoutMs: 20_000 };
+          await useOptions(new released.HutchClient({ urls: [current.url], ...options }));
+          expect(await ignoredOptions(current)).toEqual([]);
+        });
 
         const node = await NodeProcess.start(join(directory, "n1"), { checkout });
         try {

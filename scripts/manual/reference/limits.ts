@@ -39,6 +39,7 @@ import {
   SUSPECTS_KEPT_MS,
 } from "../../../src/cluster/repair/tombstones/suspect-store.ts";
 import { SETTINGS } from "../../../src/config.ts";
+import { STRAY_BODY_BYTES_MAX } from "../../../src/http/exchange/option-rule.ts";
 import { BODY_BOUNDS } from "../../../src/http/exchange/json-body.ts";
 import { KEY_BYTES_MAX } from "../../../src/http/exchange/key-path.ts";
 import { SUBSCRIBERS_MAX, TRANSFERS_MAX } from "../../../src/http/exchange/services.ts";
@@ -124,6 +125,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["idle connection", `${duration(SETTINGS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
     ["URL and headers together", "16 KiB, a limit of Bun's HTTP server", "HTTP 431"],
     ["query parameters", String(http.queryParametersMax), BAD_REQUEST],
+    ["body of a write that takes none", size(STRAY_BODY_BYTES_MAX), "it is not searched for options, and `X-Ignored` names it"],
     ["`X-Causal-Context`", size(http.contextBytesMax), problem("bad-context")],
     ["`Content-Type`, `Content-Encoding` and `Idempotency-Key`", `${size(headers.CONTENT_TYPE_LENGTH_MAX)}, ${size(headers.CONTENT_ENCODING_LENGTH_MAX)} and ${size(headers.IDEMPOTENCY_KEY_LENGTH_MAX)}`, BAD_REQUEST],
     ["ETags in one condition", String(headers.ETAGS_MAX), BAD_REQUEST],

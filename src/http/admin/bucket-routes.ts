@@ -19,7 +19,14 @@ import { TTL_MS_MAX } from "../request/header-values.ts";
 import { readJson } from "../exchange/json-body.ts";
 import { bucketOf } from "../exchange/key-path.ts";
 import type { Route } from "../exchange/route.ts";
-import { JSON_PROBLEMS, jsonBody, view } from "../exchange/route-rows.ts";
+import {
+  BUCKET_READ,
+  BUCKET_WRITE,
+  JSON_PROBLEMS,
+  NAMED_WRITE,
+  jsonBody,
+  view,
+} from "../exchange/route-rows.ts";
 import {
   querySwitch,
   spelledNumber,
@@ -97,6 +104,7 @@ const BUCKET = `${PREFIX}{bucket}`;
 const SET = {
   path: BUCKET,
   role: "admin",
+  data: NAMED_WRITE,
   body: jsonBody("the properties", BUCKET_BODY),
   answers: { 200: "the effective properties" },
   problems: [
@@ -139,6 +147,7 @@ export const bucketRoutes: readonly Route[] = [
   },
   {
     ...view(BUCKET, "Get the properties of a bucket", showBucket),
+    data: BUCKET_READ,
     answers: SET.answers,
     problems: ["bad-bucket", "not-acceptable", "unavailable"],
   },
@@ -168,6 +177,7 @@ export const bucketRoutes: readonly Route[] = [
     method: "DELETE",
     path: BUCKET,
     role: "admin",
+    data: BUCKET_WRITE,
     summary: "Delete the properties of an empty bucket, or a cache with its keys",
     answers: { 204: "deleted" },
     problems: [

@@ -22,6 +22,7 @@ export const linkRoutes: readonly Route[] = [
     method: "POST",
     path: `${PREFIX}{bucket}`,
     role: "link",
+    data: { target: "named", writes: "always" },
     summary: "Receive a replication message from a linked cluster; for nodes only",
     body: { mediaType: MEDIA_TYPE, description: "a binary message" },
     answers: { 200: "a binary reply" },

@@ -30,6 +30,14 @@ export interface CallRule {
   readonly inFlightMs: number | undefined;
 }
 
+/** What `ignored.ts` has noted of a request. */
+interface OptionNotes {
+  /** For `X-Ignored`. */
+  readonly names: string[];
+  readonly narrowing: (readonly [name: string, option: string])[];
+  isRefused: boolean;
+}
+
 export class Exchange extends RequestContext implements WaitObserver {
   readonly services: HttpServices;
   /** The header block of a successful read, in case its response still becomes a problem. */
@@ -55,6 +63,7 @@ export class Exchange extends RequestContext implements WaitObserver {
   routeName = "";
   /** The result of `answerWhen`, which needs no further handling. */
   lateAnswer: Promise<Response> | undefined = undefined;
+  optionNotes: OptionNotes | undefined = undefined;
   #query: Query | undefined = undefined;
   #slots: HeldSlots | undefined = undefined;
   /** When the token was last revalidated. */

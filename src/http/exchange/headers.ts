@@ -10,11 +10,11 @@
  *   If-Match             if-match             Content-Encoding     content-encoding
  *   If-None-Match        if-none-match        Idempotency-Key      idempotency-key
  *   X-Max-Staleness      max-staleness
- *   If-Modified-Since, If-Unmodified-Since, Content-Range, X-Attempt          without a twin
+ *   If-Modified-Since, If-Unmodified-Since, X-Attempt          without a twin
  *
  * A header wins over its twin; a twin is then not looked at.
  */
-import { HutchError } from "../../base/errors.ts";
+import { HutchError, attempt } from "../../base/errors.ts";
 import { NO_METADATA } from "../../causality/payload.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
 import {
@@ -30,6 +30,7 @@ import {
 } from "../../quorum/operation.ts";
 import { consistencyFor } from "../../quorum/parse-consistency.ts";
 import type { Exchange } from "./exchange.ts";
+import { ignoreIfGiven } from "./ignored.ts";
 import {
   CURL_DEFAULT_TYPE,
   checkContentEncoding,
@@ -105,10 +106,7 @@ export function writeRequestOf(
 function addOptions(exchange: Exchange, request: WriteDraft): void {
   const { kind } = request;
   const { mayHaveRareOptions } = exchange;
-  if (kind !== "delete") {
-    if (mayHaveRareOptions) refusePart(exchange);
-    request.expiry = expiryOf(exchange);
-  }
+  if (kind !== "delete") request.expiry = expiryOf(exchange);
   if (kind === "patch" && mayHaveRareOptions) refuseMetadata(exchange);
   if (kind === "put" && mayHaveRareOptions) {
     const encoding = exchange.option("content-encoding", "content-encoding");
@@ -188,24 +186,6 @@ function conditionOf(exchange: Exchange): Condition {
   return condition ?? NO_CONDITION;
 }
 
-/** Throws where the body is a part of something (RFC 9110, section 14.5): it would be stored as the whole. */
-function refusePart(exchange: Exchange): void {
-  const range = exchange.header("content-range");
-  if (range === null) return;
-  throw new HutchError(
-    "bad-request",
-    `Cannot take a part of a body, "${range.slice(0, 64)}"; send the whole body, without Content-Range`,
-  );
-}
-
-/** Throws for a precondition on something that has no version, and for a partial body. */
-export function refuseConditions(exchange: Exchange): void {
-  refusePart(exchange);
-  for (const name of ["If-Match", "If-None-Match"])
-    if (exchange.header(name) !== null)
-      throw new HutchError("bad-request", `Cannot obey ${name} here: only keys have versions`);
-}
-
 /** Refuses bad level, timeout and session of a request over many keys, which has no single read to refuse them. */
 export function checkOptions(exchange: Exchange, bucket: string): void {
   consistencyOf(exchange, bucket);
@@ -250,6 +230,19 @@ function expiryOf(exchange: Exchange): Expiry {
   if (ttl !== undefined) return parseTtl(ttl, exchange.services.clock.wallMs());
   if (expiresAt === undefined) return DEFAULT_EXPIRY;
   return parseExpiresAt(expiresAt, exchange.services.clock.wallMs());
+}
+
+/** The expiry of the plain puts of a request with many writes. One that is invalid is named, and refuses nothing. */
+export function defaultExpiryOf(exchange: Exchange): Expiry {
+  const expiry = attempt(HutchError, () => expiryOf(exchange));
+  if (expiry === undefined) ignoreExpiry(exchange);
+  return expiry ?? DEFAULT_EXPIRY;
+}
+
+/** For a write that does not take the expiry of its request, as a patch or an exported record. */
+export function ignoreExpiry(exchange: Exchange): void {
+  ignoreIfGiven(exchange, "x-ttl", "ttl");
+  ignoreIfGiven(exchange, "x-expires-at", "expires-at");
 }
 
 export function idempotencyKeyOf(exchange: Exchange): string {

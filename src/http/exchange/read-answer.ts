@@ -285,7 +285,7 @@ function answerRaw(
   if (!isDone(exchange)) exchange.services.values.requireMemory(sibling.value.length);
   if (sibling.contentType !== "") {
     if (accept !== null && !isDone(exchange))
-      requireType(accept, [mediaTypeOf(sibling.contentType)]);
+      requireStoredType(accept, mediaTypeOf(sibling.contentType));
     headers["Content-Type"] = sibling.contentType;
     if (!PLAYED.test(sibling.contentType)) headers["Content-Security-Policy"] = "sandbox";
     // Content that a browser would run or show is withheld even from other origins of the same
@@ -301,6 +301,11 @@ function answerRaw(
   const range = takeRange(exchange, headers, value.length);
   if (range === undefined) return bytesAnswer(exchange, 200, value, headers, VALUE_HEADERS);
   return bytesAnswer(exchange, 206, value.subarray(range.start, range.end), headers);
+}
+
+/** Clients send these two types by default, so they say nothing about the value. */
+function requireStoredType(accept: string, type: string): void {
+  if (type !== "text/plain" && type !== UNTYPED) requireType(accept, [type]);
 }
 
 function lastModified(sibling: Sibling): string {

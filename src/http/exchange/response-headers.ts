@@ -8,6 +8,8 @@ export const RESPONSE_HEADERS = {
     "node is open.",
   "X-Peer-Links":
     "`far`, `lossy` or `cut-off`, while the node has bad links to the other nodes. Another node may serve better.",
+  "X-Ignored":
+    "The options without which the request was served, such as `?prefix, idempotency-key`. It lists at most eight.",
   "X-Batch": "`1` says that the node takes batches of HTTP requests, as the client sends them.",
   "X-Send-Alone":
     "Marks a value that is too large for such a batch. The node then tells the client to read it alone.",

@@ -3,7 +3,7 @@ import type { z } from "zod";
 import { requireType } from "../text/accept.ts";
 import { jsonAnswer } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
-import type { BodyKind, Handler, Route } from "./route.ts";
+import type { BodyKind, DataUse, Handler, Route } from "./route.ts";
 
 /** The problems of every route that takes JSON. */
 export const JSON_PROBLEMS = [
@@ -64,6 +64,24 @@ export const WRITE_PROBLEMS = [
   "quota-exceeded",
   "read-only",
 ] as const;
+
+/** A write that returns the value chooses among siblings as a read does. */
+export const KEY_WRITE: DataUse = {
+  target: "key",
+  writes: "always",
+  tolerates: ["meta", "resolve", "tombstones", "dot"],
+};
+/** A delete takes all siblings, so `?dot` would narrow it. */
+export const KEY_DELETE: DataUse = { ...KEY_WRITE, tolerates: ["meta", "resolve", "tombstones"] };
+/** A client sends its level with every call, also with those that have none or always ask a quorum. */
+export const BUCKET_READ: DataUse = {
+  target: "range",
+  writes: "never",
+  tolerates: ["consistency"],
+};
+export const BUCKET_WRITE: DataUse = { ...BUCKET_READ, writes: "always" };
+export const NAMED_WRITE: DataUse = { ...BUCKET_WRITE, target: "named" };
+
 export const VALUE_BODY: BodyKind = {
   mediaType: "application/octet-stream",
   description: "the value",

@@ -36,6 +36,26 @@ export interface RouteCost {
   readonly listingPaths?: RegExp;
 }
 
+/**
+ * What a request addresses: one key, the keys or the bucket that it names, all keys of a range, or a Redis command
+ * whose arguments include the query.
+ */
+export type Target = "key" | "named" | "range" | "command";
+
+/** What the rule for undeclared options (`option-rule.ts`) needs to know of a route on data. */
+export interface DataUse {
+  /** A function gets the path of the request. */
+  readonly target: Target | ((path: string) => Target);
+  /** With `sometimes`, the handler calls `requireUnnarrowed` as soon as it knows that the request writes. */
+  readonly writes: "never" | "sometimes" | "always";
+  /** Undeclared options that it obeys, or that cannot change its outcome. */
+  readonly tolerates?: readonly string[];
+  /** Declared parameters whose misspellings are not refused, because released nodes served them. */
+  readonly forgives?: readonly string[];
+  /** It carries requests of their own, each of which is judged again. */
+  readonly hasItems?: boolean;
+}
+
 export interface Route {
   readonly method: Method;
   /** As OpenAPI writes it. `{key}` takes the rest of the path. */
@@ -50,6 +70,8 @@ export interface Route {
   readonly checksScopes?: boolean;
   /** Whether it is audited although it changes nothing, because it shows secrets or a whole bucket. */
   readonly isAudited?: boolean;
+  /** Every route on keys or on a bucket has it. */
+  readonly data?: DataUse;
   readonly summary: string;
   /** Request headers that it knows, as a schema of an object. */
   readonly headers?: z.ZodObject;

@@ -140,6 +140,8 @@ export function httpServices(options: AppOptions) {
     turns,
     readGuard: readGuardOf(room, turns, clock),
     slow,
+    /** Each route and option that the log has named as ignored. */
+    loggedOptions: new Set<string>(),
     audit,
     commands: new CommandMonitor(counters, audit, options),
     cursors: new KeyCursors(options.cursors ?? new NumberedCursors(options)),

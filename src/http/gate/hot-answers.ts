@@ -213,6 +213,7 @@ function setAge(answer: HotAnswer, ageMs: number): void {
 }
 
 /** Any other GET requests something else, must be refused (as with several hosts), or is conditional. */
-function isPlain({ isPlainRead, isChunked, accept, host }: RequestHead): boolean {
+function isPlain({ isPlainRead, hasRareOptions, isChunked, accept, host }: RequestHead): boolean {
+  if (hasRareOptions) return false;
   return isPlainRead && !isChunked && (accept === null || accept === "*/*") && !host.includes(",");
 }

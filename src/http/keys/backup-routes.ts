@@ -51,6 +51,7 @@ export const backupRoutes: readonly Route[] = [
     path: "/v1/backup/{bucket}",
     cost: { kind: "stream" },
     role: "read",
+    data: { target: "key", writes: "never" },
     summary: "Get one key as an exported line, followed by its large values",
     parameters: z.object({ key: z.string().describe("the key") }),
     answers: { 200: "the line, then the bytes of each large value that it names" },
@@ -61,6 +62,7 @@ export const backupRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/restore/{bucket}",
     role: "admin",
+    data: { target: "range", writes: "always" },
     summary: "Restore saved keys",
     query: z.object({
       from: SAVED_TIME.describe("the start of the backup, in Unix milliseconds"),

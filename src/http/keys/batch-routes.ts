@@ -18,6 +18,7 @@ import { EMPTY_BYTES, base64url, fromBase64, fromBase64url, utf8 } from "../../b
 import { HutchError, attempt } from "../../base/errors.ts";
 import {
   DEFAULT_EXPIRY,
+  type Expiry,
   NO_CONDITION,
   type ReadResult,
   type WriteRequest,
@@ -39,12 +40,15 @@ import {
 import {
   checkSession,
   consistencyOf,
+  defaultExpiryOf,
   idempotencyKeyOf,
+  ignoreExpiry,
   observed,
   readRequestOf,
   sessionOf,
   timeoutOf,
 } from "../exchange/headers.ts";
+import { requireUnnarrowed } from "../exchange/ignored.ts";
 import { readJsonText } from "../exchange/json-body.ts";
 import { envelopeJson, valueMembers } from "../exchange/key-json.ts";
 import { HeldValues, longAnswer, valueBytesOf } from "../exchange/streams.ts";
@@ -114,6 +118,7 @@ async function answerBatch(exchange: Exchange, unattendedUntilMs: number): Promi
   timeoutOf(exchange);
   checkSession(exchange);
   const operations = await checkAll(exchange, inputs, idempotencyKey);
+  if (operations.some(({ write }) => write !== undefined)) requireUnnarrowed(exchange);
   const held = new HeldValues(exchange);
   const results = await asOperations(exchange, operations.length, () =>
     runAll(exchange, operations, held, unattendedUntilMs),
@@ -140,12 +145,13 @@ async function checkAll(
   const { keyBytesMax } = limits;
   const slice = turns.begin();
   const operations: Operation[] = [];
+  const defaultExpiry = defaultExpiryOf(exchange);
   for (const [index, json] of inputs.entries()) {
     if (slice.isOver) await slice.next();
     const keyOfIndex = idempotencyKey === "" ? "" : `${idempotencyKey}#${index}`;
     try {
       const input = await turns.run(operationSteps(json));
-      const { bucket, key, write } = operationOf(exchange, input, keyOfIndex);
+      const { bucket, key, write } = operationOf(exchange, input, keyOfIndex, defaultExpiry);
       if (write !== undefined && write.kind !== "delete" && key.length > keyBytesMax)
         await refuseNewKey(exchange, bucket, key);
       operations.push({ bucket, key, write });
@@ -187,7 +193,12 @@ function* operationSteps(json: string): Steps<unknown> {
   return Object.fromEntries(members);
 }
 
-function operationOf(exchange: Exchange, unchecked: unknown, idempotencyKey: string): Operation {
+function operationOf(
+  exchange: Exchange,
+  unchecked: unknown,
+  idempotencyKey: string,
+  defaultExpiry: Expiry,
+): Operation {
   const { data: input, error } = operation.safeParse(unchecked);
   if (error !== undefined) throw schemaError("its members", error.issues, "bad-request");
   const isPut = input.op === "put";
@@ -209,10 +220,7 @@ function operationOf(exchange: Exchange, unchecked: unknown, idempotencyKey: str
     value: valueOf(input),
     contentType: checkContentType(input.contentType ?? ""),
     context: checkContextLength(input.context ?? "", services.limits.contextBytesMax),
-    expiry:
-      input.ttl === undefined
-        ? DEFAULT_EXPIRY
-        : parseTtl(String(input.ttl), services.clock.wallMs()),
+    expiry: expiryOf(exchange, input, defaultExpiry),
     condition:
       input.ifMatch === undefined
         ? NO_CONDITION
@@ -228,6 +236,13 @@ function operationOf(exchange: Exchange, unchecked: unknown, idempotencyKey: str
   if (input.op === "get") return { bucket, key, write: undefined };
   const write = { ...emptyWrite(input.op, consistency, timeoutOf(exchange)), ...members };
   return { bucket, key, write: observed(exchange, write) };
+}
+
+/** A patch does not take the expiry of the batch, which would end a counter that others share. */
+function expiryOf(exchange: Exchange, { op, ttl }: OperationInput, ofBatch: Expiry): Expiry {
+  if (ttl !== undefined) return parseTtl(String(ttl), exchange.services.clock.wallMs());
+  if (op === "patch" && ofBatch !== DEFAULT_EXPIRY) ignoreExpiry(exchange);
+  return op === "put" ? ofBatch : DEFAULT_EXPIRY;
 }
 
 function valueOf(input: OperationInput): Uint8Array {

@@ -18,6 +18,7 @@ import {
 import { jsonAnswer } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { bucketOf, checkKey } from "../exchange/key-path.ts";
+import { BUCKET_READ, BUCKET_WRITE, NAMED_WRITE } from "../exchange/route-rows.ts";
 import type { Route } from "../exchange/route.ts";
 import { NODE_HEADERS } from "../request/header-schema.ts";
 import { keyMember } from "../text/problem.ts";
@@ -25,8 +26,6 @@ import { spelledSwitch } from "../text/spelled.ts";
 
 const PATH = "/v1/deletions/";
 const JOB_ID = /^[0-9a-f]{16}\.(.+)$/;
-/** These narrow a listing. A deletion that ignored them would take more keys than that listing has shown. */
-const RANGE_PARAMETERS: readonly string[] = ["start", "end", "cursor", "limit", "delimiter"];
 const KEYS = z.array(z.object({ key: z.string().optional(), keyB64: z.string().optional() }));
 
 export const DELETION = z.object({
@@ -56,6 +55,7 @@ export const deletionRoutes: readonly Route[] = [
     path: "/v1/deletions/{bucket}",
     role: "write",
     isAudited: true,
+    data: BUCKET_WRITE,
     summary: "Begin a job that deletes all keys with a prefix",
     query: z.object({
       prefix: z.string().optional().describe("deletes the keys that start with these bytes"),
@@ -77,6 +77,7 @@ export const deletionRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/deletions/{bucket}",
     role: "write",
+    data: BUCKET_READ,
     summary: "List the deletions by prefix that one node remembers",
     headers: NODE_HEADERS,
     answers: { 200: "the jobs, oldest first" },
@@ -87,6 +88,7 @@ export const deletionRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/deletions/{bucket}/{id}",
     role: "write",
+    data: BUCKET_READ,
     summary: "Get the progress of a deletion by prefix",
     headers: NODE_HEADERS,
     answers: { 200: "the job" },
@@ -98,6 +100,7 @@ export const deletionRoutes: readonly Route[] = [
     path: "/v1/deletions/{bucket}/{id}",
     role: "write",
     isAudited: true,
+    data: NAMED_WRITE,
     summary: "Cancel a deletion by prefix",
     headers: NODE_HEADERS,
     answers: { 200: "the job, which has ended" },
@@ -114,7 +117,6 @@ function deletionsOf({ services }: Exchange): PrefixDeletionApi {
 
 async function beginDeletion(exchange: Exchange): Promise<Response> {
   const bucket = bucketOf(exchange, PATH);
-  refuseRange(exchange);
   const prefix = prefixOf(exchange);
   exchange.grant?.requirePrefix(bucket, prefix);
   const deletions = deletionsOf(exchange);
@@ -126,16 +128,6 @@ async function beginDeletion(exchange: Exchange): Promise<Response> {
   }
   const job = await deletions.begin(bucket, prefix);
   return jsonAnswer(exchange, jobJson(job), 202, { Location: `${PATH}${bucket}/${job.id}` });
-}
-
-function refuseRange({ query }: Exchange): void {
-  const name = RANGE_PARAMETERS.find((each) => query.bytes(each)?.length);
-  if (name === undefined) return;
-  throw new HutchError(
-    "bad-request",
-    `Cannot delete by prefix with "${name}": a job deletes the whole prefix; ` +
-      "list the range, and delete its keys in batches",
-  );
 }
 
 /** An empty prefix is often an unset variable, so it counts only as `all`. */

@@ -70,7 +70,7 @@ export function getKey(exchange: Exchange, key: Uint8Array): Response | Promise<
   beginOperation(exchange, "read");
   const properties = kv.buckets.properties(bucket);
   const request = readRequestOf(exchange, bucket);
-  if (exchange.hasQuery && exchange.query.flag("explain")) return explain(exchange, key);
+  if (exchange.hasQuery && exchange.query.viewFlag("explain")) return explain(exchange, key);
   const maxStalenessMs = maxStalenessOf(exchange);
   if (maxStalenessMs !== undefined && request.session === "" && kv.keys.readBounded !== undefined) {
     const bounded = kv.keys.readBounded(bucket, key, request, maxStalenessMs);

@@ -7,7 +7,7 @@
 import { z } from "zod";
 import { querySwitch } from "../text/spelled.ts";
 import { EMPTY_BYTES, base64url, utf8Text } from "../../base/bytes.ts";
-import { HutchError } from "../../base/errors.ts";
+import { HutchError, attempt } from "../../base/errors.ts";
 import {
   FIRST_PAGE,
   type ListPage,
@@ -18,7 +18,8 @@ import { requireType } from "../text/accept.ts";
 import { typedHeaders } from "../exchange/answers.ts";
 import { rfc3339 } from "../../base/text/dates.ts";
 import type { Exchange } from "../exchange/exchange.ts";
-import { checkOptions } from "../exchange/headers.ts";
+import { checkOptions, consistencyOf } from "../exchange/headers.ts";
+import { ignoreIfGiven } from "../exchange/ignored.ts";
 import { bucketOf } from "../exchange/key-path.ts";
 import { envelopeJson, valueMembers } from "../exchange/key-json.ts";
 import {
@@ -76,10 +77,19 @@ export async function listKeys(exchange: Exchange): Promise<Response> {
   return exchange.services.audit.during(exchange, "list with values", bucket, answer);
 }
 
-function pageOf({ bucket, services }: Exchange, request: ListRequest): Promise<ListPage> {
+async function pageOf(exchange: Exchange, request: ListRequest): Promise<ListPage> {
+  const { bucket, services } = exchange;
   if (request.withValues) services.values.requireMemory();
   services.counters.listingPages++;
-  return services.kv.listings.list(bucket, request);
+  const page = await services.kv.listings.list(bucket, request);
+  if (page.isPartial && needsQuorum(exchange))
+    ignoreIfGiven(exchange, "x-consistency", "consistency");
+  return page;
+}
+
+/** A stream must not fail for a level that has become invalid since it began. */
+function needsQuorum(exchange: Exchange): boolean {
+  return attempt(HutchError, () => consistencyOf(exchange, exchange.bucket).r) !== 1;
 }
 
 async function answerPage(exchange: Exchange, request: ListRequest): Promise<Response> {
@@ -123,8 +133,8 @@ function listRequestOf(exchange: Exchange): ListRequest {
     limit: Number(query.text("limit") ?? FIRST_PAGE.limit),
     cursor: query.text("cursor", "bad-cursor") ?? "",
     delimiter: query.bytes("delimiter") ?? EMPTY_BYTES,
-    isReverse: query.flag("reverse"),
-    withValues: query.flag("values"),
+    isReverse: query.viewFlag("reverse"),
+    withValues: query.viewFlag("values"),
     onScanned: (...work) => noteWork(exchange, ...work),
     patienceMs: Math.min(
       HEAVY_PATIENCE_MS,

@@ -19,7 +19,8 @@ import { CommandError, type Reply, ReplyRoom, textBytesOf } from "../../redis/re
 import type { Exchange } from "../exchange/exchange.ts";
 import { timeoutOf } from "../exchange/headers.ts";
 import { bucketOf } from "../exchange/key-path.ts";
-import type { Route } from "../exchange/route.ts";
+import { requireUnnarrowed } from "../exchange/ignored.ts";
+import type { Route, Target } from "../exchange/route.ts";
 import { JSON_PROBLEMS, KEY_PROBLEMS } from "../exchange/route-rows.ts";
 import { JSON_COPIES } from "../request/body-room.ts";
 import { problemDocument } from "../text/problem.ts";
@@ -51,6 +52,7 @@ const TOKEN_PARAMETER = "_token";
 const COMMAND = {
   role: "read",
   cost: { kind: "command", mayBeHeavy: true },
+  data: { target: targetOf, writes: "sometimes" },
   answers: { 200: "the reply of the command" },
   problems: [
     ...KEY_PROBLEMS,
@@ -90,6 +92,13 @@ export const redisRoutes: readonly Route[] = [
     handle: runPath,
   },
 ];
+
+/** The query continues a command in the path. */
+function targetOf(path: string): Target {
+  const [name, ...words] = path.split("/").slice(3);
+  const isInBody = name === undefined || (words.length === 0 && MANY.includes(name.toLowerCase()));
+  return isInBody ? "named" : "command";
+}
 
 async function postCommand(exchange: Exchange): Promise<Response> {
   bucketOf(exchange, PREFIX);
@@ -201,20 +210,38 @@ function replyOf(outcome: Outcome): Reply {
   return outcome.value;
 }
 
-/** An image on any web page makes a browser send a GET, though never with this header. */
-class ReadingCaller extends TokenCaller {
+/** Only a command knows whether it writes, so the checks for a request that writes are made here. */
+class HttpCaller extends TokenCaller {
+  readonly #exchange: Exchange;
+
+  constructor(exchange: Exchange) {
+    const { bucket, grant, services } = exchange;
+    const audit = services.commands.auditOf(exchange, bucket);
+    super(
+      () => grant,
+      bucket,
+      audit,
+      (costMs) => addCost(exchange, costMs),
+    );
+    this.#exchange = exchange;
+  }
+
   protected override grantFor(isWrite: boolean): Grant | undefined {
-    if (isWrite)
+    const { method, head } = this.#exchange;
+    // An image on any web page makes a browser send a GET, though never with this header.
+    if (isWrite && method !== "POST" && head.authorization === null)
       throw new HutchError(
         "forbidden",
         "Cannot write by GET without an Authorization header; send one with any value, or use POST",
       );
-    return super.grantFor(isWrite);
+    const grant = super.grantFor(isWrite);
+    if (isWrite) requireUnnarrowed(this.#exchange);
+    return grant;
   }
 }
 
 function queueOf(exchange: Exchange): CommandQueue {
-  const { bucket, grant, head, request, services } = exchange;
+  const { bucket, services } = exchange;
   const { kv, clock, random, cursors, scripts, channels, limits } = services;
   const { redisKeyBytesMax: keyBytesMax } = limits;
   const timeoutMs = timeoutOf(exchange);
@@ -229,14 +256,7 @@ function queueOf(exchange: Exchange): CommandQueue {
     keyBytesMax,
     guard: services.readGuard,
   };
-  const mayBePage = request.method !== "POST" && head.authorization === null;
-  const audit = services.commands.auditOf(exchange, bucket);
-  const caller = new (mayBePage ? ReadingCaller : TokenCaller)(
-    () => grant,
-    bucket,
-    audit,
-    (costMs) => addCost(exchange, costMs),
-  );
+  const caller = new HttpCaller(exchange);
   return new CommandQueue(new BucketCommands(world, bucket, caller, undefined, exchange));
 }
 

@@ -23,9 +23,13 @@ import {
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/text/spellings.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { bytesAnswer, eventHeaders, sendsAway } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
+import { defaultExpiryOf, ignoreExpiry } from "../exchange/headers.ts";
+import { ignoreIfGiven, requireUnnarrowed } from "../exchange/ignored.ts";
 import { streamOf } from "../exchange/streams.ts";
+import { IMPORT_HEADERS } from "../request/header-schema.ts";
 import type { HttpServer } from "../request/request-context.ts";
 import { schemaError } from "../text/schema-error.ts";
 
@@ -41,6 +45,14 @@ const DEFAULTS = ["x-consistency", "x-timeout"] as const;
 /** Chained writes begin for this long, or for a quarter of the batch's timeout. The rest is not run. */
 const CHAIN_MS_MAX = 1000;
 const RESERVED = /^(?:authorization|content-length|transfer-encoding|connection|host|origin)$/i;
+
+/** For the rule on undeclared options. Like an import, it takes a level, a timeout and the expiry of its puts. */
+export const REQUEST_BATCH_OPTIONS = {
+  method: "POST",
+  headers: IMPORT_HEADERS,
+  body: { mediaType: BATCH_TYPE, description: "the requests" },
+  data: { target: "named", writes: "sometimes", hasItems: true },
+} as const;
 
 const HEADS = z.compile(
   z
@@ -68,7 +80,9 @@ export async function answerRequests(exchange: Exchange, dispatch: Dispatch): Pr
   const grant = access?.grantOf(exchange.head.authorization ?? "");
   const batch = new RequestBatch(exchange, dispatch);
   try {
-    batch.start(itemsIn(await bodies.read(exchange, BATCH_BYTES_MAX)));
+    const items = itemsIn(await bodies.read(exchange, BATCH_BYTES_MAX));
+    if (items.heads.some(({ method }) => method !== "GET")) requireUnnarrowed(exchange);
+    batch.start(items);
   } finally {
     // The items count against the token's rate, and the batch only if none has run.
     if (grant !== undefined && !batch.hasRunItem) access?.charge(grant);
@@ -104,6 +118,8 @@ class RequestBatch implements HttpServer {
   readonly #dispatch: Dispatch;
   readonly #inherited: Record<string, string> = {};
   readonly #defaults: (readonly [name: string, value: string])[] = [];
+  /** The header with the expiry of the PUTs that have none. */
+  readonly #expiry: readonly [name: string, value: string] | undefined;
   /** The monotonic time after which no item begins. */
   #chainsEndMs = Infinity;
   /** The results that are not sent yet. */
@@ -124,7 +140,9 @@ class RequestBatch implements HttpServer {
     for (const name of DEFAULTS) {
       const value = exchange.header(name);
       if (value !== null) this.#defaults.push([name, value]);
+      else if (exchange.hasQuery) ignoreIfGiven(exchange, name, name.slice("x-".length));
     }
+    this.#expiry = expiryHeaderOf(exchange);
   }
 
   get batchSignal(): AbortSignal {
@@ -211,10 +229,17 @@ class RequestBatch implements HttpServer {
       const request = new Request(address, init);
       for (const [name, value] of this.#defaults)
         if (!request.headers.has(name)) request.headers.set(name, value);
+      this.#addExpiry(request);
       if (context !== undefined) request.headers.set("X-Causal-Context", context);
       // A path with dot segments would lead to another route.
       return request.url === address ? request : undefined;
     });
+  }
+
+  #addExpiry({ method, headers }: Request): void {
+    if (this.#expiry === undefined || headers.has("x-ttl") || headers.has("x-expires-at")) return;
+    if (method === "PUT") headers.set(...this.#expiry);
+    else if (method === "PATCH" || method === "POST") ignoreExpiry(this.#exchange);
   }
 
   /** Waits until all items have ended, or one has ended `LINGER_MS` ago. */
@@ -253,6 +278,13 @@ class RequestBatch implements HttpServer {
     const { server, request } = this.#exchange;
     return server?.requestIP?.(request) ?? null;
   }
+}
+
+function expiryHeaderOf(exchange: Exchange): readonly [name: string, value: string] | undefined {
+  const expiry = defaultExpiryOf(exchange);
+  if (expiry.kind === "at") return ["x-expires-at", rfc3339(expiry.wallMs)];
+  if (expiry.kind === "after") return ["x-ttl", `${expiry.ttlMs}ms`];
+  return expiry.kind === "keep" ? ["x-ttl", "keep"] : undefined;
 }
 
 function hasBody(method: string): boolean {

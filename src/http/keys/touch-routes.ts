@@ -22,6 +22,12 @@ const TOUCH = {
   method: "POST",
   role: "write",
   cost: { kind: "read", mayBeHeavy: true },
+  // It may be repeated, and shows the value as a read does.
+  data: {
+    target: "key",
+    writes: "always",
+    tolerates: ["idempotency-key", "resolve", "dot", "tombstones", "range", "if-range"],
+  },
   headers: TOUCH_HEADERS,
   answers: {
     200: "the value, with `return=representation`, even if it could not be extended",

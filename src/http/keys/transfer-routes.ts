@@ -26,6 +26,8 @@ import {
   type WriteRequest,
   emptyWrite,
 } from "../../quorum/operation.ts";
+import { kindOf } from "../../quorum/bucket-kind.ts";
+import { quorumOf } from "../../quorum/parse-consistency.ts";
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
 import { type FailedKey, failedKey } from "../../records/failed-key.ts";
 import { LeftOut } from "../../records/left-out.ts";
@@ -47,7 +49,14 @@ import {
   parseExpiresAt,
   parseTtl,
 } from "../request/header-values.ts";
-import { checkOptions, consistencyOf, timeoutOf } from "../exchange/headers.ts";
+import {
+  checkOptions,
+  consistencyOf,
+  defaultExpiryOf,
+  ignoreExpiry,
+  timeoutOf,
+} from "../exchange/headers.ts";
+import { ignoreIfGiven } from "../exchange/ignored.ts";
 import { checkBodyType } from "../exchange/json-body.ts";
 import { JSON_DEPTH_MAX, type JsonBounds, parseJsonSteps } from "../text/json-text.ts";
 import { expectStorable } from "../request/limits.ts";
@@ -221,6 +230,9 @@ class Import {
   readonly #properties: BucketProperties;
   readonly #consistency: Consistency;
   readonly #timeoutMs: number;
+  /** For values without one of their own. */
+  readonly #expiry: Expiry;
+  #hasExported = false;
 
   constructor(exchange: Exchange, bucket: string) {
     this.#exchange = exchange;
@@ -231,6 +243,7 @@ class Import {
     this.#properties = exchange.services.kv.buckets.properties(bucket);
     this.#consistency = consistencyOf(exchange, bucket);
     this.#timeoutMs = timeoutOf(exchange, WRITE_TIMEOUT_MS);
+    this.#expiry = defaultExpiryOf(exchange);
   }
 
   async run(): Promise<void> {
@@ -328,12 +341,24 @@ class Import {
         : kv.keys.importMerge.bind(kv.keys);
     if (run === undefined)
       throw new HutchError("bad-request", "Cannot write an exported record; send only values");
+    if (!this.#hasExported) this.#nameUnmetOptions();
+    this.#hasExported = true;
     return {
       key: exported.key,
       run: () => run(this.#bucket, exported, this.counts),
       isIdempotent: true,
       isExported: true,
     };
+  }
+
+  /** An exported record keeps its own expiry, and is stored at a quorum, which may be sloppy. */
+  #nameUnmetOptions(): void {
+    ignoreExpiry(this.#exchange);
+    const { n, w, pw, level } = this.#consistency;
+    const properties = this.#properties;
+    const mayBeSloppy = n > 1 && !properties.strict && kindOf(properties).mergesVersions;
+    if (w > quorumOf(n) || level === "EACH_QUORUM" || (pw > 0 && mayBeSloppy))
+      ignoreIfGiven(this.#exchange, "x-consistency", "consistency");
   }
 
   #write(members: Members): ImportStep {
@@ -358,7 +383,7 @@ class Import {
       contentType: checkContentType(members.contentType ?? ""),
       contentEncoding: checkContentEncoding(members.contentEncoding ?? ""),
       meta: checkMetadata(metadataOf(members.meta), limits.metadataBytesMax),
-      expiry: expiryOf(members, clock.wallMs()),
+      expiry: expiryOf(members, clock.wallMs()) ?? this.#defaultExpiry(isChange),
     };
     // The file may come from Redis, or from a bucket that Redis clients have written.
     const keyBytesMax = Math.max(limits.keyBytesMax, limits.redisKeyBytesMax);
@@ -368,6 +393,11 @@ class Import {
       return (await kv.keys.write(this.#bucket, key, request)).state.conflictDropped;
     };
     return { key, run, isIdempotent: !isChange && this.#properties.blindPut !== "sibling" };
+  }
+
+  #defaultExpiry(isChange: boolean): Expiry {
+    if (isChange && this.#expiry !== DEFAULT_EXPIRY) ignoreExpiry(this.#exchange);
+    return isChange ? DEFAULT_EXPIRY : this.#expiry;
   }
 
   #keyOf(members: Members): Uint8Array {
@@ -426,11 +456,11 @@ function databaseOf(text: string): number | undefined {
   throw new HutchError("bad-request", `Cannot use database "${text.slice(0, 32)}": want a number`);
 }
 
-function expiryOf({ ttl, expiresAt }: Members, nowMs: number): Expiry {
+function expiryOf({ ttl, expiresAt }: Members, nowMs: number): Expiry | undefined {
   if (ttl !== undefined && expiresAt !== undefined)
     throw new HutchError("bad-ttl", "Cannot use both ttl and expiresAt; send only one of them");
   if (ttl !== undefined) return parseTtl(String(ttl), nowMs);
-  return expiresAt === undefined ? DEFAULT_EXPIRY : parseExpiresAt(expiresAt, nowMs);
+  return expiresAt === undefined ? undefined : parseExpiresAt(expiresAt, nowMs);
 }
 
 function metadataOf(meta: Readonly<Record<string, string>> | undefined): Metadata {

@@ -14,6 +14,7 @@ import {
   type ReadResult,
   type Sibling,
   type WriteRequest,
+  dependsOnStored,
 } from "../../quorum/operation.ts";
 import { wholePage } from "../../quorum/whole-page.ts";
 import { liveOf } from "../../redis/values/stored-entry.ts";
@@ -22,8 +23,15 @@ import { bytesAnswer, emptyAnswer, jsonAnswer, baseHeaders } from "../exchange/a
 import type { Exchange } from "../exchange/exchange.ts";
 import { readRequestOf, writeRequestOf } from "../exchange/headers.ts";
 import { bucketOf, textKeyOf } from "../exchange/key-path.ts";
-import type { Route } from "../exchange/route.ts";
-import { KEY_PROBLEMS, PUT_ANSWERS, VALUE_BODY, WRITE_PROBLEMS } from "../exchange/route-rows.ts";
+import type { Route, Target } from "../exchange/route.ts";
+import {
+  KEY_DELETE,
+  KEY_PROBLEMS,
+  KEY_WRITE,
+  PUT_ANSWERS,
+  VALUE_BODY,
+  WRITE_PROBLEMS,
+} from "../exchange/route-rows.ts";
 import { WRITE_HEADERS } from "../request/header-schema.ts";
 import { PATIENCE_SECONDS } from "../request/large-answers.ts";
 import { httpDate } from "../../base/text/dates.ts";
@@ -54,6 +62,7 @@ export const unstorageRoutes: readonly Route[] = [
     ...ITEM,
     role: "read",
     cost: { kind: "read", listingPaths: /(?:[:/]|%3a)$/i },
+    data: { target: "key", writes: "never", tolerates: ["consistency", "session"] },
     summary: "Read a value, or list the keys below a base (`/:` at the end)",
     answers: { 200: "the newest value, or the keys" },
     problems: [...KEY_PROBLEMS, "key-not-found", "value-too-large"],
@@ -62,6 +71,7 @@ export const unstorageRoutes: readonly Route[] = [
   {
     method: "PUT",
     ...WRITTEN,
+    data: KEY_WRITE,
     summary: "Write a value",
     body: VALUE_BODY,
     answers: PUT_ANSWERS,
@@ -71,12 +81,17 @@ export const unstorageRoutes: readonly Route[] = [
   {
     method: "DELETE",
     ...WRITTEN,
+    data: { ...KEY_DELETE, target: targetOf },
     summary: "Delete a value, or all below a base",
     answers: { 204: "deleted, or already absent" },
     problems: WRITE_PROBLEMS,
     handle: deleteItem,
   },
 ];
+
+function targetOf(path: string): Target {
+  return /(?:\/|%2f)(?::|%3a)$/i.test(path) ? "range" : "key";
+}
 
 async function getItem(exchange: Exchange): Promise<Response> {
   const bucket = bucketOf(exchange, PREFIX);
@@ -126,9 +141,17 @@ async function deleteItem(exchange: Exchange): Promise<Response> {
   const { kv } = exchange.services;
   const request = writeRequestOf(exchange, bucket, "delete");
   exchange.grant?.requirePrefix(bucket, utf8(base));
+  const isFlush = base === "" && kindOf(kv.buckets.properties(bucket)).name === "cache";
+  if (
+    exchange.preconditions !== undefined ||
+    (isFlush && (dependsOnStored(request) || request.context !== ""))
+  )
+    throw new HutchError(
+      "bad-request",
+      "Cannot obey a condition on all keys below a base; nothing was changed; delete each key with its own",
+    );
   await exchange.services.audit.during(exchange, "unstorage clear", bucket, async () => {
-    if (base === "" && kindOf(kv.buckets.properties(bucket)).name === "cache")
-      await kv.buckets.flushCache(bucket);
+    if (isFlush) await kv.buckets.flushCache(bucket);
     else await deleteBelow(exchange, base, request);
   });
   return emptyAnswer(exchange, 204);

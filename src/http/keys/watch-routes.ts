@@ -14,12 +14,13 @@
  */
 import { z } from "zod";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { HutchError } from "../../base/errors.ts";
+import { HutchError, attempt } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/text/spellings.ts";
 import type { WatchEvent, WatchEvents, WatchRequest } from "../../quorum/operation.ts";
 import { eventHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { checkOptions } from "../exchange/headers.ts";
+import { ignore } from "../exchange/ignored.ts";
 import { bucketOf } from "../exchange/key-path.ts";
 import { NDJSON_TYPE } from "../exchange/streams.ts";
 import type { WatchClient } from "../exchange/watch-streams.ts";
@@ -64,7 +65,7 @@ export async function watchBucket(exchange: Exchange): Promise<Response> {
   checkOptions(exchange, bucket);
   const { query } = exchange;
   const prefix = query.bytes("prefix") ?? EMPTY_BYTES;
-  const withValues = query.flag("values");
+  const withValues = query.viewFlag("values");
   const start = sinceOf(exchange);
   exchange.grant?.requirePrefix(bucket, prefix);
   const headers = eventHeaders(exchange, type);
@@ -93,10 +94,20 @@ function dismissal({ services }: Exchange, type: string, since: string): string 
   return `: ${reason}\nretry: ${RETRY_MS}\n${id}\n`;
 }
 
+type Start = Pick<WatchRequest, "since" | "isDuration">;
+
+function sinceOf(exchange: Exchange): Start {
+  const lastId = exchange.header("last-event-id");
+  if (lastId) return startAt(exchange, lastId);
+  // Released nodes served a watch whatever this parameter held, so an invalid one is only named.
+  const resumed = attempt(HutchError, () => startAt(exchange, exchange.twin("last-event-id")));
+  if (resumed === undefined) ignore(exchange, "?last-event-id", "last-event-id");
+  return resumed?.since ? resumed : startAt(exchange, exchange.query.text("since"));
+}
+
 /** The position in the node's format: "" for now, "0" for all, else Unix ms or an id. */
-function sinceOf(exchange: Exchange): Pick<WatchRequest, "since" | "isDuration"> {
-  const { query, services } = exchange;
-  const text = (exchange.header("last-event-id") || query.text("since") || "").trim();
+function startAt({ services }: Exchange, given = ""): Start {
+  const text = given.trim();
   if (text === "" || /^\d+(;|$)/.test(text)) return { since: text };
   const agoMs = parseDurationMs(text);
   const wallMs = agoMs === undefined ? parseInstant(text) : services.clock.wallMs() - agoMs;

@@ -16,7 +16,7 @@ const printable = (lengthMax: number): z.ZodString =>
 
 const ETAGS = z
   .string()
-  .regex(/^\s*(?:\*|(?:W\/)?"[!#-~]*"(?:\s*,\s*(?:W\/)?"[!#-~]*")*)\s*$/)
+  .regex(/^\s*(?:\*|[0-9a-f]{16}|(?:W\/)?"[!#-~]*"(?:\s*,\s*(?:W\/)?"[!#-~]*")*)\s*$/)
   .optional();
 
 const optionalText = (description: string) => z.string().optional().describe(description);
@@ -36,9 +36,9 @@ const READ_FIELDS = {
   ),
   "x-timeout": optionalText("The time limit of the request, such as `250ms` or `2s`."),
   "if-match": ETAGS.describe(
-    "Quoted ETags, or `*` for any value. The response is HTTP 412 unless the key has one of them, but a read of " +
-      "an absent key is HTTP 404. This is an atomic compare-and-swap in strong buckets and caches. In other buckets " +
-      "two concurrent writes can both pass.",
+    "Quoted ETags, the `etag` of a problem document, or `*` for any value. The response is HTTP 412 unless the " +
+      "key has one of them, but a read of an absent key is HTTP 404. This is an atomic compare-and-swap in strong " +
+      "buckets and caches. In other buckets two concurrent writes can both pass.",
   ),
   "if-none-match": ETAGS.describe(
     "Quoted ETags, or `*` to create a key only if it is absent. On a match, a write is HTTP 412 and a read HTTP 304.",
@@ -124,8 +124,16 @@ export const TOUCH_HEADERS = WRITE_HEADERS.pick({
   prefer: optionalText("`return=representation` also returns the value, as a GET does."),
 });
 
+const DEFAULT_EXPIRY_FIELDS = {
+  "x-ttl": optionalText("The time to live of each put that has no expiry of its own."),
+  "x-expires-at": optionalText("Their expiry as an RFC 3339 time, instead of `X-TTL`."),
+};
+
 /** The headers of an import, which apply to all its writes. */
-export const IMPORT_HEADERS = WRITE_HEADERS.pick({ "x-consistency": true, "x-timeout": true });
+export const IMPORT_HEADERS = WRITE_HEADERS.pick({
+  "x-consistency": true,
+  "x-timeout": true,
+}).extend(DEFAULT_EXPIRY_FIELDS);
 
 /** The headers of a batch, which apply to all its operations. */
 export const BATCH_HEADERS = WRITE_HEADERS.pick({
@@ -133,7 +141,7 @@ export const BATCH_HEADERS = WRITE_HEADERS.pick({
   "x-session": true,
   "x-timeout": true,
   "idempotency-key": true,
-});
+}).extend(DEFAULT_EXPIRY_FIELDS);
 
 /** The headers of requests that concern one node. */
 export const NODE_HEADERS = z.object({
@@ -152,12 +160,16 @@ const WITHOUT_TWIN: ReadonlySet<string> = new Set([
   "if-range",
 ]);
 
+/** The parameter that stands for a header; `undefined` if none does. */
+export function twinOf(header: string): string | undefined {
+  if (WITHOUT_TWIN.has(header)) return undefined;
+  return header === "x-causal-context" ? "context" : header.replace(/^x-/, "");
+}
+
 /** Each header of a schema that a parameter can stand for, and that parameter. */
 export function twinsOf(schema: z.ZodObject): (readonly [header: string, name: string])[] {
-  return Object.keys(schema.shape)
-    .filter((header) => !WITHOUT_TWIN.has(header))
-    .map((header) => [
-      header,
-      header === "x-causal-context" ? "context" : header.replace(/^x-/, ""),
-    ]);
+  return Object.keys(schema.shape).flatMap((header) => {
+    const name = twinOf(header);
+    return name === undefined ? [] : [[header, name] as const];
+  });
 }

@@ -75,6 +75,8 @@ export type Etags = "*" | readonly string[];
 
 /** One tag and what follows it; a tag may hold commas. */
 const ETAG = /\s*(W\/)?"([\x21\x23-\x7e]*)"\s*(,|$)/y;
+/** One of hutch's own tags without its quotes, as the body of HTTP 412 has it. */
+const BARE_ETAG = /^[0-9a-f]{16}$/;
 export const ETAGS_MAX = 64;
 /** The size limit of a header block. A body could hold more. */
 const ETAGS_CHARACTERS_MAX = 16 * 1024;
@@ -83,6 +85,7 @@ const ETAGS_CHARACTERS_MAX = 16 * 1024;
 export function parseEtags(text: string, isWeakAllowed: boolean): Etags {
   if (text.length > ETAGS_CHARACTERS_MAX) throw badEtag(text);
   if (text.trim() === "*") return "*";
+  if (BARE_ETAG.test(text.trim())) return [text.trim()];
   const etags: string[] = [];
   ETAG.lastIndex = 0;
   for (let count = 0; count < ETAGS_MAX; count++) {

@@ -2,6 +2,8 @@
  * The headers of a request, collected in one pass, which costs as much as two header lookups in the
  * runtime. Rare options are not included, only whether there may be any.
  */
+import { OPTION_OF_SPELLING } from "./option-names.ts";
+
 export class RequestHead {
   /** "" where there is none; several come joined by a comma. */
   host = "";
@@ -17,7 +19,9 @@ export class RequestHead {
   isChunked = false;
   /** The request has no read options and no preconditions. */
   isPlainRead = true;
-  /** The request has no options other than the following. */
+  /** It has an option other than the following, in any spelling. Headers of other programs do not count. */
+  hasRareOptions = false;
+  /** The request has no headers other than the common ones, of which the following are options. */
   hasOnlyCommonOptions = true;
   consistency: string | undefined = undefined;
   session: string | undefined = undefined;
@@ -103,9 +107,11 @@ function noteOption(head: RequestHead, value: string, name: string): void {
     case "if-unmodified-since":
     case "range":
       head.hasOnlyCommonOptions = false;
+      head.hasRareOptions = true;
       break;
     default:
       head.hasOnlyCommonOptions = false;
+      head.hasRareOptions ||= OPTION_OF_SPELLING.has(name);
       return;
   }
   head.isPlainRead = false;

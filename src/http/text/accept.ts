@@ -60,12 +60,20 @@ export function preferredType<const Type extends string>(
 
 /** `preferredType`, or the refusal that lists the available types. */
 export function requireType(accept: string | null, offered: readonly string[]): string {
-  const type = preferredType(accept, offered);
+  const type = preferredType(accept, offered) ?? offered.find((each) => isJsonAsText(accept, each));
   if (type !== undefined) return type;
   throw new HutchError(
     "not-acceptable",
     `Cannot respond as "${accept?.slice(0, 64)}": want one of ${offered.join(", ")}`,
   );
+}
+
+/** JSON satisfies `text/*`, unless the client has ruled out its own type. */
+function isJsonAsText(accept: string | null, type: string): boolean {
+  if (type !== "application/json" && !type.endsWith("+json")) return false;
+  const ranges = parseAccept(accept ?? "");
+  const isRuledOut = ranges.some((range) => precisionOf(range.type, type) > 1);
+  return !isRuledOut && ranges.some((range) => range.type === "text/*" && range.quality > 0);
 }
 
 /** `text/plain;charset=utf-8` without its parameters, in lower case. */

@@ -4,11 +4,16 @@ import { HutchError, type RestCode } from "../../base/errors.ts";
 import { parseSwitch, parseWord } from "../../base/text/spellings.ts";
 import { percentDecode } from "./percent.ts";
 
+/** A bare parameter has no `=`, and its value is empty. */
+type Parameter = readonly [name: string, value: Uint8Array, isBare: boolean];
+
+const LENIENT = new TextDecoder();
+
 /** Parameters in the order given. Invariant: names and values are well-formed escapes of what the client meant. */
 export class Query {
-  readonly #parameters: readonly (readonly [name: string, value: Uint8Array])[];
+  readonly #parameters: readonly Parameter[];
 
-  private constructor(parameters: readonly (readonly [string, Uint8Array])[]) {
+  private constructor(parameters: readonly Parameter[]) {
     this.#parameters = parameters;
   }
 
@@ -31,6 +36,14 @@ export class Query {
   /** Names in the order given, repeated ones repeated. */
   names(): string[] {
     return this.#parameters.map(([name]) => name);
+  }
+
+  /** Each parameter with its value as text, or `undefined` if it is bare. Bytes that are not UTF-8 are replaced. */
+  entries(): (readonly [name: string, value: string | undefined])[] {
+    return this.#parameters.map(([name, value, isBare]) => [
+      name,
+      isBare ? undefined : LENIENT.decode(value),
+    ]);
   }
 
   /**
@@ -76,9 +89,16 @@ export class Query {
       `Cannot read the query: "${name}" is "${text}", want 0 or 1`,
     );
   }
+
+  /** A `flag` that its bare name turns on too. Only for one that selects what a read shows. */
+  viewFlag(name: string): boolean {
+    return (
+      this.flag(name) || this.#parameters.some(([given, , isBare]) => isBare && given === name)
+    );
+  }
 }
 
-function parsePair(pair: string): readonly [string, Uint8Array] {
+function parsePair(pair: string): Parameter {
   const equals = pair.indexOf("=");
   const name = percentDecode(equals < 0 ? pair : pair.slice(0, equals), true);
   const value = percentDecode(equals < 0 ? "" : pair.slice(equals + 1), true);
@@ -89,7 +109,7 @@ function parsePair(pair: string): readonly [string, Uint8Array] {
       `Cannot read the query: "${pair.slice(0, 64)}" is not percent-encoded UTF-8`,
     );
   }
-  return [nameText, value];
+  return [nameText, value, equals < 0];
 }
 
 /**

@@ -1,0 +1,241 @@
+/** Options that a route does not take, case by case. `test/contract/every-option.test.ts` walks all routes. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { BATCH_TYPE, decodeGroup, encodeGroup } from "../../src/base/encoding/batch-groups.ts";
+import { loggerTo } from "../../src/ports/logger.ts";
+import type { SimCluster } from "../../src/simulator/cluster.ts";
+import { type LocalNode, NODE_URL, startLocalNode } from "../client/local-node.ts";
+import { formed } from "../support/sim-requests.ts";
+import { fixture } from "./fixture.ts";
+
+let node: LocalNode;
+beforeAll(async () => {
+  node = await startLocalNode();
+});
+afterAll(() => node.close());
+
+async function send(line: string, body?: string | Uint8Array, headers = {}) {
+  const [method, path] = line.split(" ");
+  const bytes = typeof body === "string" ? new TextEncoder().encode(body) : body;
+  const length = bytes && { "Content-Length": `${bytes.length}` };
+  return node.send(NODE_URL + path, { method, body: bytes, headers: { ...length, ...headers } });
+}
+
+/** The status, and `X-Ignored` if there is one. */
+async function told(...request: Parameters<typeof send>) {
+  const { status, headers } = await send(...request);
+  return `${status} ${headers.get("X-Ignored") ?? ""}`.trim();
+}
+
+const batchOf = (bucket: string, ...ops: object[]) =>
+  JSON.stringify({ ops: ops.map((op) => ({ bucket, ...op })) });
+const keysOf = async (bucket: string, query = "") =>
+  (await (await send(`GET /v1/kv/${bucket}?${query}`)).json()).keys;
+
+/** The hours that each key has left. */
+async function livesOf(bucket: string) {
+  const hours = (time) => time && Math.round((Date.parse(time) - Date.now()) / 3_600_000);
+  return Object.fromEntries((await keysOf(bucket)).map((one) => [one.key, hours(one.expiresAt)]));
+}
+
+function items(...lines: string[]) {
+  const bodyOf = (line) =>
+    Buffer.from({ PUT: "v", PAT: '{"increment":1}' }[line.slice(0, 3)] ?? "");
+  const heads = lines.map((line) => {
+    const [method, path] = line.split(" ");
+    return { method, path, headers: {}, bytes: bodyOf(line).length };
+  });
+  return encodeGroup({ heads, bodies: lines.map(bodyOf) });
+}
+const OF_ITEMS = { "Content-Type": BATCH_TYPE };
+const PART = '--b\r\nContent-Disposition: form-data; name="dry-run"\r\n\r\n1\r\n--b--\r\n';
+
+describe("an option that would prevent or narrow a write", () => {
+  const put = batchOf("kept", { op: "put", key: "a", value: "new" });
+  test.each(
+    [
+      ...["dry-run=1", "dry-run", "dry-run=", "dryRun=true", "dry-run=0&dry-run=1", "dot=x"].map(
+        (query) => [`DELETE /v1/kv/kept/a?${query}`],
+      ),
+      ["DELETE /v1/kv/kept/a", "dry-run=1"],
+      ["PUT /v1/kv/kept/a", "new", { "Dry-Run": "yes" }],
+      ["POST /v1/batch?if-none-match=*", put],
+      ["POST /v1/batch", put, { "If-Match": "" }],
+      ["POST /v1/batch?dry-run=1", items("PUT /v1/kv/kept/a"), OF_ITEMS],
+      ["POST /v1/import/kept?limit=1", '{"key":"a","value":"new"}'],
+      ...["after=b", "start=b", "limit=0"].map((query) => [
+        `POST /v1/deletions/kept?all=1&${query}`,
+      ]),
+      ["POST /v1/deletions/kept?all"],
+      ...["dry-run=1", '{"dryRun":true}', "prefix=b", PART].map((body) => [
+        "POST /v1/deletions/kept?all=1",
+        body,
+      ]),
+      ["DELETE /unstorage/kept/:?prefix=b"],
+      [
+        "DELETE /unstorage/kept/:",
+        undefined,
+        { "If-Unmodified-Since": "Mon, 01 Jan 2001 00:00:00 GMT" },
+      ],
+      ["POST /redis/kept?dry-run=1", '["DEL","a"]'],
+    ].map((request) => [request]),
+  )("%j is refused, and nothing changes", async (request) => {
+    await send("PUT /v1/kv/kept/a", "old");
+    expect(await told(...request)).toBe("400");
+    expect(await (await send("GET /v1/kv/kept/a")).text()).toBe("old");
+    expect((await (await send("GET /v1/deletions/kept")).json()).deletions).toEqual([]);
+  });
+
+  test("passes if it is off or empty, the caller's own, or on a read", async () => {
+    await send("PUT /v1/kv/pass/a", "1");
+    const get = batchOf("pass", { op: "get", key: "a" });
+    for (const [wanted, ...request] of [
+      ["204", "PUT /v1/kv/pass/a?dry-run=false&_=1&utm_source=x", "1"],
+      ["204 ?start, ?limit", "PUT /v1/kv/pass/a?start=1&limit=2", "1"],
+      ["204 x-causal-context", "POST /v1/touch/pass/a?ttl=60", "{}", { "X-Causal-Context": "c" }],
+      ["200 ?dry-run", "GET /v1/kv/pass/a?dry-run"],
+      ["200 ?dry-run", "POST /v1/batch?dry-run=1", get],
+      [
+        "200 if-match",
+        "POST /v1/batch",
+        items("GET /v1/kv/pass/a"),
+        { ...OF_ITEMS, "If-Match": "*" },
+      ],
+      ["200 ?dry-run", "POST /redis/pass?dry-run=1", '["GET","a"]'],
+      ["200 ?...", "GET /v1/buckets/pass?%zz"],
+      ["202", "POST /v1/deletions/pass?prefix=x&after=&start=", '{"prefix":"x","limit":null}'],
+      ["202 body", "POST /v1/deletions/pass?prefix=y", "dry-run=0"],
+      ["204 body", "DELETE /v1/kv/pass/a", "x".repeat(20_000)],
+    ])
+      expect([request[0], await told(...request)]).toEqual([request[0], wanted]);
+  });
+});
+
+describe("an option with one obvious meaning", () => {
+  test("an expiry is the default of each plain put, and of nothing else", async () => {
+    await send("PUT /v1/kv/source/exported", "1");
+    const exported = await (await send("GET /v1/export/source")).text();
+    const [plain, own] = [
+      { key: "plain", value: "1" },
+      { key: "own", value: "1", ttl: "5h" },
+    ];
+    const patch = { key: "n", patch: { increment: 1 } };
+    const lines = [plain, own, patch].map((row) => `${JSON.stringify(row)}\n`).join("");
+    const inTwoHours = new Date(Date.now() + 7_200_000).toISOString();
+    for (const [name, value] of [
+      ["x-ttl", "2h"],
+      ["x-expires-at", inTwoHours],
+    ]) {
+      const [headers, wanted] = [{ [name]: value }, { plain: 2, own: 5, n: null }];
+      const ops = batchOf(
+        `b-${name}`,
+        { op: "put", ...plain },
+        { op: "put", ...own },
+        { op: "patch", ...patch },
+      );
+      expect(await told("POST /v1/batch", ops, headers)).toBe(`200 ${name}`);
+      expect(await livesOf(`b-${name}`)).toEqual(wanted);
+      expect(await told(`POST /v1/import/i-${name}`, lines + exported, headers)).toBe(
+        `200 ${name}`,
+      );
+      expect(await livesOf(`i-${name}`)).toEqual({ ...wanted, exported: null });
+      const path = `/v1/kv/r-${name}`;
+      const answer = await send("POST /v1/batch", items(`PUT ${path}/plain`, `PATCH ${path}/n`), {
+        ...OF_ITEMS,
+        ...headers,
+      });
+      expect(decodeGroup(await answer.bytes())).toBeDefined();
+      expect(await livesOf(`r-${name}`)).toEqual({ plain: 2, n: null });
+    }
+  });
+
+  test("a TTL that is invalid or misspelt refuses no batch", async () => {
+    const put = batchOf("lenient", { op: "put", key: "a", value: "1" });
+    expect(await told("POST /v1/batch", put, { "X-TTL": "0" })).toBe("200 x-ttl");
+    expect(await told("POST /v1/batch?TTL=60", put)).toBe("200 ?TTL");
+    expect(await livesOf("lenient")).toEqual({ a: null });
+    expect(await told("POST /v1/batch?ttl=1h", put)).toBe("200");
+    expect(await livesOf("lenient")).toEqual({ a: 1 });
+  });
+
+  test("a bare `reverse` or `values` is on, and an empty one is off", async () => {
+    for (const key of "ab") await send(`PUT /v1/kv/order/${key}`, key);
+    expect((await keysOf("order", "reverse&values")).map(({ value }) => value)).toEqual(["b", "a"]);
+    const [first] = await keysOf("order", "reverse=&values=");
+    expect([first.key, first.value]).toEqual(["a", undefined]);
+  });
+
+  test("a watch resumes after `?last-event-id`, and names one that is invalid", async () => {
+    await send("PUT /v1/kv/watched/missed", "1");
+    const backlogOf = async (query: string) => {
+      const { body, headers } = await send(`GET /v1/watch/watched?${query}`);
+      let text = "";
+      for await (const chunk of body) if ((text += Buffer.from(chunk)).includes("ready")) break;
+      return [text.includes("missed"), headers.get("X-Ignored")];
+    };
+    expect(await backlogOf(`last-event-id=${Date.now() - 60_000}`)).toEqual([true, null]);
+    expect(await backlogOf("last-event-id=banana&since=0")).toEqual([true, "?last-event-id"]);
+  });
+});
+
+describe("any other option", () => {
+  test("a near spelling is named, also on a problem, an item and a hot key", async () => {
+    for (const name of ["ttl", "x-consistency-level", "x-idempotency-key"])
+      expect(await told("PUT /v1/kv/near/a", "1", { [name]: "60" })).toBe(`204 ${name}`);
+    expect(await told("PUT /v1/kv/near/a?causal-context=c", "1")).toBe("204 ?causal-context");
+    const level = { "X-Consistency-Level": "ALL" };
+    expect(await told("GET /v1/kv/near/none", undefined, level)).toBe("404 x-consistency-level");
+    for (let round = 0; round < 3; round++) {
+      for (let read = 0; read < 5; read++) expect(await told("GET /v1/kv/near/a")).toBe("200");
+      expect(await told("GET /v1/kv/near/a", undefined, level)).toBe("200 x-consistency-level");
+    }
+    const heads = [{ method: "GET", path: "/v1/kv/near/a", headers: level, bytes: 0 }];
+    const answer = await send("POST /v1/batch", encodeGroup({ heads, bodies: [] }), OF_ITEMS);
+    expect(decodeGroup(await answer.bytes()).heads[0].headers["x-ignored"]).toBe(
+      "x-consistency-level",
+    );
+  });
+
+  test("a page may read the header, and neither it nor the log grows with what a caller sends", async () => {
+    const lines = [];
+    const logger = loggerTo((_, event, fields) => lines.push(`${event} ${fields.option}`));
+    const f = fixture({ logger, origins: ["https://app.example"] });
+    for (let round = 0; round < 3; round++) {
+      const own = Array.from({ length: 12 }, (_, index) => `own${round}-${index}=1`).join("&");
+      const query = `prefix=secret&%0D%0Ax:%E2%82%AC=1&${"x".repeat(999)}=1&${own}`;
+      const { headers } = await f.send(`GET /v1/export/b?${query}`, null, {
+        Origin: "https://app.example",
+      });
+      const names = headers.get("X-Ignored").split(", ");
+      expect([names.length, ...names.slice(0, 3)]).toEqual([
+        8,
+        "?prefix",
+        "?...",
+        `?own${round}-0`,
+      ]);
+      expect(headers.get("Access-Control-Expose-Headers")).toContain("x-ignored");
+    }
+    expect(lines.filter((line) => line.startsWith("option"))).toEqual([
+      "option_ignored ?prefix",
+      "option_ignored ?...",
+    ]);
+  });
+
+  test("a level is named where an import of an export, or a partial listing, does not meet it", () => {
+    const cluster: SimCluster = formed("levels");
+    const ignoredAt = (level: string, path: string, init = {}) =>
+      cluster
+        .request(0, path, { ...init, headers: { "X-Consistency": level } })
+        .headers.get("X-Ignored");
+    const values = { method: "POST", body: Buffer.from('{"key":"a","value":"1"}') };
+    expect(ignoredAt("ALL", "/v1/import/b", values)).toBeNull();
+    const exported = { method: "POST", body: Buffer.from(cluster.request(0, "/v1/export/b").text) };
+    expect(ignoredAt("ALL", "/v1/import/c", exported)).toBe("x-consistency");
+    expect(ignoredAt("QUORUM", "/v1/import/c", exported)).toBeNull();
+    expect(ignoredAt("ALL", "/v1/kv/b")).toBeNull();
+    cluster.crash(1);
+    cluster.crash(2);
+    expect(ignoredAt("QUORUM", "/v1/kv/b")).toBe("x-consistency");
+    expect(ignoredAt("ONE", "/v1/kv/b")).toBeNull();
+    expect(cluster.json(0, "/v1/kv/b").partial).toBe(true);
+  });
+});
