@@ -105,7 +105,7 @@ function useCommands(url: string) {
     await Promise.all([
       run("import d -", exported),
       run("touch c/a --ttl 2h --consistency ALL"),
-      run("list c --values --consistency ALL"),
+      run("list c --values"),
       run("buckets set e --ttl 1h"),
       run(`snapshot save ${join(directory, "saved")}`),
     ]);

@@ -35,7 +35,7 @@ async function useOptions(client: HutchClient): Promise<void> {
   await client.ensure?.({ options: { ttl: "2h" } });
   await times(3, (key) => bucket.put(`${key}`, key));
   await times(3, (key) => bucket.has(`${key}`));
-  await bucket.patch("n", { increment: 1 });
+  await bucket.patch?.("n", { increment: 1 });
   await bucket.add?.(1, { prefix: "added/" });
   await bucket.touch?.("1", { ttl: 9000 });
   await bucket.delete("2");
