@@ -110,7 +110,7 @@ function useCommands(url: string) {
       run(`snapshot save ${join(directory, "saved")}`),
     ]);
     await run("delete c --all --yes");
-    await run(`snapshot restore ${join(directory, "saved")}`);
+    await run(`snapshot restore ${join(directory, "saved")} --yes`);
   });
 }
 

@@ -1,4 +1,4 @@
-/** Options that a route does not take, case by case. `test/contract/every-option.test.ts` walks all routes. */
+/** Options that a route does not take, case by case. `test/http/every-option.test.ts` walks all routes. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { BATCH_TYPE, decodeGroup, encodeGroup } from "../../src/base/encoding/batch-groups.ts";
 import { loggerTo } from "../../src/ports/logger.ts";

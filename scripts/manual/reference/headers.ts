@@ -18,6 +18,11 @@ const UNDECLARED: readonly Row[] = [
     "",
     "In a [coalesced call](decisions/interfaces.md#coalesced-calls) without `X-Timeout`, the milliseconds after which its client gives up. It limits only how long the request [waits in a queue](limits.md#where-a-request-waits).",
   ],
+  [
+    "`X-Dry-Run`",
+    "",
+    "No route takes it, so it [refuses a write](#options-that-a-route-does-not-take). A route with a dry run has `?dry-run`.",
+  ],
   ["`traceparent`, `tracestate`", "", "The W3C trace context, for the setting `traces-url`."],
 ];
 
@@ -35,7 +40,7 @@ const EXPLAINED: Readonly<Record<string, readonly [sentenceCount: number, link: 
 
 /** Headers that few applications send or read end their table. */
 const RARE =
-  /^`(If-(Unmodified|Modified)-Since|X-(Attempt|Batch|Patience|Send-Alone)|traceparent)`/;
+  /^`(If-(Unmodified|Modified)-Since|X-(Attempt|Batch|Dry-Run|Patience|Send-Alone)|traceparent)`/;
 
 function commonFirst(rows: readonly Row[]): Row[] {
   return rows.toSorted(([a], [b]) => Number(RARE.test(a!)) - Number(RARE.test(b!)));

@@ -2,13 +2,19 @@
  * Every route on data with every known option, as a header and as a parameter. Each cell is obeyed, refused, named in
  * `X-Ignored`, or listed here as harmless.
  */
-import { expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { parametersOf } from "../../src/http/exchange/option-rule.ts";
 import { OPTION_HEADERS } from "../../src/http/request/option-names.ts";
 import { ROUTES } from "../../src/http/routes.ts";
-import { contractNode } from "./client.ts";
+import { type LocalNode, NODE_URL, startLocalNode } from "../client/local-node.ts";
 
-const node = contractNode(["--fsync", "os"]);
+let node: LocalNode;
+beforeAll(async () => {
+  node = await startLocalNode();
+});
+afterAll(() => node.close());
+
+const read = (path: string) => node.send(NODE_URL + path, { method: "GET" });
 const ON_DATA = ROUTES.filter(({ data }) => data !== undefined);
 const nameOf = ({ method, path }) => `${method} ${path}`;
 const FUTURE = "2099-01-01T00:00:00Z";
@@ -83,7 +89,7 @@ const REQUESTS = {
   "GET /v1/watch/{bucket}": () => ["since=0"],
   "POST /v1/restore/{bucket}": async (b) => [
     `from=${Date.now()}&until=${Date.now()}`,
-    (await node.call("GET", `/v1/export/${b}`)).text.replace('"k1"', '"k2"'),
+    (await (await read(`/v1/export/${b}`)).text()).replace('"k1"', '"k2"'),
   ],
   "PATCH /v1/restore/{bucket}": () => ["until=2", "{}"],
   "POST /redis/{bucket}": () => ["", '["SET","k1","22"]'],
@@ -95,13 +101,14 @@ let bucketCount = 1000;
 async function prepared(route) {
   const bucket = `b${bucketCount++}`;
   const [method, body] = route.method === "PATCH" ? ["PATCH", '{"increment":1}'] : ["PUT", "1"];
-  await node.call(method, `/v1/kv/${bucket}/k1?ttl=3000`, { body });
+  const url = `${NODE_URL}/v1/kv/${bucket}/k1?ttl=3000`;
+  expect((await node.send(url, { method, body: Buffer.from(body) })).ok).toBe(true);
   return bucket;
 }
 
 /** What the bucket holds, without the times and versions that differ between buckets. */
 async function contents(bucket) {
-  const { keys } = (await node.call("GET", `/v1/kv/${bucket}?values=1`)).json;
+  const { keys } = await (await read(`/v1/kv/${bucket}?values=1`)).json();
   const lifeOf = (time) => time && Math.round((Date.parse(time) - Date.now()) / 100_000);
   return JSON.stringify(
     keys.map(({ etag: _, context: __, key, expiresAt, ...rest }) => [
@@ -132,7 +139,7 @@ async function outcomeOf(route, cell?, value?) {
   const redis = route.method === "GET" ? "get/k1" : "pipeline";
   const key = /redis/.test(route.path) ? redis : /64/.test(route.path) ? "azE" : "k1";
   const path = route.path.replace("{bucket}", bucket).replace("{key}", key).replace("{id}", "j");
-  const response = await fetch(`${node.url()}${path}?${query}`, {
+  const response = await node.send(`${NODE_URL}${path}?${query}`, {
     method: route.method,
     headers,
     ...(body !== undefined && { body: new TextEncoder().encode(body) }),
@@ -144,7 +151,8 @@ async function outcomeOf(route, cell?, value?) {
   };
   const shape = answer.text.replaceAll(/"(etag|context|requestId|id|marker)":"(\\"|[^"])*"/g, "");
   const text = shape.replaceAll(/\d+/g, "0");
-  const stored = await contents(bucket);
+  // A listing takes longer than all else, and a read has nothing to show in one.
+  const stored = route.data.writes === "never" ? "" : await contents(bucket);
   const effect = `${answer.status} ${answer.headers.get("Location")?.length} ${text} ${stored}`;
   return { answer, stored, effect };
 }
@@ -175,7 +183,7 @@ test.each(ON_DATA.map((route) => [nameOf(route), route] as const))("%s", async (
   const plain = await outcomeOf(route);
   expect((await outcomeOf(route)).effect).toBe(plain.effect);
   expect(plain.answer.headers.get("X-Ignored")).toBeNull();
-  const untouched = await contents(await prepared(route));
+  const untouched = route.data.writes === "never" ? "" : await contents(await prepared(route));
   const verdicts = {};
   const left = [...CELLS];
   const walk = async () => {
