@@ -252,6 +252,8 @@ export interface ListRequest {
   readonly signal?: AbortSignal;
   /** Is told the bytes of values while a large page grows, and throws to end it. */
   readonly expectRoomFor?: (valueBytes: number) => void;
+  /** Is told each key, listed or dead, on which the replicas differ. A listing repairs nothing. */
+  readonly onUnconfirmed?: (key: Uint8Array) => void;
   /** Is told the work of each page, for admission control. */
   readonly onScanned?: (
     partitions: number,

@@ -112,4 +112,16 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
     scenario: "an only replica has collected an expired key",
     edits: [{ file: COLLECTED, find: " && !mayHideExpiry", replace: "" }],
   },
+  {
+    name: "copy-trusts-one-replica",
+    what: "A watch from 0 delivers a state that one replica has alone, without read repair.",
+    foundBy: "copy of a write on one replica",
+    edits: [
+      {
+        file: "cluster/whole-buckets/listing/page-builder.ts",
+        find: "scan.isUnconfirmed === true",
+        replace: "false",
+      },
+    ],
+  },
 ];

@@ -19,6 +19,8 @@ export interface KeyScan extends Disposable {
   readonly key: Uint8Array;
   /** The encoded record, as a view until the next move. A scan for a page gives less (`live-scan.ts`). */
   readonly value: Uint8Array;
+  /** The state of the key may be on fewer replicas than a quorum. Absent for the local store. */
+  readonly isUnconfirmed?: boolean;
   /** For the local store: the key may be returned once this sequence number is durable. 0 if it already is. */
   readonly sequence: number;
   /** See `Snapshot.whenDurable`. */

@@ -63,6 +63,7 @@ interface MergedKey {
   readonly key: Uint8Array;
   /** `undefined` while it is disputed. */
   value: Uint8Array | undefined;
+  readonly isUnconfirmed: boolean;
 }
 
 export class ClusterScan implements KeyScan {
@@ -71,6 +72,7 @@ export class ClusterScan implements KeyScan {
   /** Nodes return only durable records. */
   readonly sequence = 0;
   isValid = false;
+  isUnconfirmed = false;
   private readonly plan: ScanPlan;
   private readonly range: KeyRange;
   /** The layout by which the sources were chosen, and the bucket's replication factor then. */
@@ -183,6 +185,7 @@ export class ClusterScan implements KeyScan {
       if (merged.value === undefined) return this.settleDisputes(merged);
       this.key = merged.key;
       this.value = merged.value;
+      this.isUnconfirmed = merged.isUnconfirmed;
     }
     this.isSettled = true;
     return undefined;
@@ -294,7 +297,13 @@ export class ClusterScan implements KeyScan {
       if (head.record.length > 0) sent.push(head.record);
       source.advance();
     }
-    return { key, value: sent.length === 0 ? EMPTY_BYTES : this.agreed() };
+    if (sent.length === 0) return { key, value: EMPTY_BYTES, isUnconfirmed: false };
+    const value = this.agreed();
+    // A digest counts only if it is that of the value.
+    const isUnconfirmed =
+      value === undefined ||
+      !sent.every((one) => one === value || isDigest(one) || equalBytes(one, value));
+    return { key, value, isUnconfirmed };
   }
 
   private agreed(): Uint8Array | undefined {

@@ -53,6 +53,7 @@ export class PageBuilder {
     const scan = this.#scan;
     const { key, value, sequence } = scan;
     if (sequence > this.sequenceMax) this.sequenceMax = sequence;
+    if (scan.isUnconfirmed === true) this.#request.onUnconfirmed?.(key);
     const listed = this.#listed(key, value);
     this.#scannedCount++;
     if (listed === undefined) {

@@ -26,7 +26,7 @@ import { stateName } from "./delivered-states.ts";
 import type { Marker } from "./marker.ts";
 import type { PendingKey } from "./pending-keys.ts";
 import { ROUND_BYTES, ReadWindow } from "./read-window.ts";
-import type { WatchedState } from "./watched-nodes.ts";
+import { ChangedName, type WatchedState } from "./watched-nodes.ts";
 import { Watcher } from "./watcher.ts";
 
 /** A watch that still waits for a node after this many ticks opens anyway, before its client gives up. */
@@ -139,24 +139,51 @@ export class Watch implements WatchEvents {
     let limit = withValues ? PAGE_KEYS_MIN : PAGE_KEYS_MAX;
     let cursor = "";
     do {
-      const request = { ...FIRST_PAGE, prefix, limit, cursor, withValues };
+      const unconfirmed = new Map<string, ChangedName>();
+      const onUnconfirmed = (key: Uint8Array): void =>
+        void unconfirmed.set(key.toHex(), new ChangedName(key.slice(), ""));
+      const request = { ...FIRST_PAGE, prefix, limit, cursor, withValues, onUnconfirmed };
       const page = await copies.run(async () =>
         watcher.hasEnded ? undefined : listing.page(this.#bucket, request),
       );
       if (page === undefined) return;
-      if (page.isPartial)
-        throw new HutchError("unavailable", "Cannot report all keys: some cannot be read now");
+      if (page.isPartial) throw incompleteCopy();
       const bytes = page.keys.reduce((sum, listed) => sum + valueBytesOf(listed), 1);
       const step = Math.ceil((page.keys.length * ROUND_BYTES) / bytes);
-      for (let i = 0; i < page.keys.length && !watcher.hasEnded; i += step) {
-        const keys = page.keys.slice(i, i + step);
+      const confirmed = page.keys.filter(
+        ({ key }) => unconfirmed.size === 0 || !unconfirmed.has(key.toHex()),
+      );
+      for (let i = 0; i < confirmed.length && !watcher.hasEnded; i += step) {
+        const keys = confirmed.slice(i, i + step);
         yield keys.map((listed) => ({ kind: "change", key: listed.key, listed }));
         for (const { key, etag } of keys) delivered.add(watcher.id, stateName(key, etag));
       }
+      yield* this.#copyUnconfirmed([...unconfirmed.values()]);
       if (step > 0) limit = Math.min(PAGE_KEYS_MAX, Math.max(PAGE_KEYS_MIN, step));
       ({ cursor } = page);
     } while (cursor !== "");
     watcher.isCopying = false;
+  }
+
+  /**
+   * A state that one replica has alone is lost with that replica, and no change would tell the client. A read first
+   * writes it to a quorum.
+   */
+  async *#copyUnconfirmed(names: ChangedName[]): Events {
+    const { nodes, reads } = this.#feed;
+    const { withValues } = this.#request;
+    while (names.length > 0 && !this.#watcher.hasEnded) {
+      const round = names.splice(0, this.#window.keysIn(this.#bucket.properties.valueBytesMax));
+      const states = await Promise.all(round.map((name) => reads.read(name, withValues)));
+      names.push(...round.splice(this.#window.fit(this.#sizesOf(states))));
+      const events: WatchEvent[] = [];
+      for (const state of states.slice(0, round.length)) {
+        if (state === undefined) throw incompleteCopy();
+        if (state.event.listed !== undefined && nodes.delivered.add(this.#watcher.id, state.name))
+          events.push(withValues ? state.withValues : state.event);
+      }
+      if (events.length > 0) yield events;
+    }
   }
 
   #hasDeliveredBacklog(): boolean {
@@ -179,8 +206,7 @@ export class Watch implements WatchEvents {
     const keys = round.filter((key) => key.isDisputed || !nodes.delivered.has(id, key.name.state));
     const states = await Promise.all(keys.map(({ name }) => reads.read(name, withValues)));
     if (this.#watcher.hasEnded) return [];
-    const sizes = states.map((state) => (withValues ? valueBytesOf(state?.withValues.listed) : 0));
-    const again = keys.splice(this.#window.fit(sizes, round.length - keys.length));
+    const again = keys.splice(this.#window.fit(this.#sizesOf(states), round.length - keys.length));
     const events: WatchEvent[] = [];
     const unreadable: PendingKey[] = [];
     for (const [index, key] of keys.entries()) {
@@ -193,12 +219,21 @@ export class Watch implements WatchEvents {
     return events;
   }
 
+  #sizesOf(states: readonly (WatchedState | undefined)[]): number[] {
+    const { withValues } = this.#request;
+    return states.map((state) => (withValues ? valueBytesOf(state?.withValues.listed) : 0));
+  }
+
   /** The key has expired only by the clock of another node. */
   #expiresSoon({ isReportedExpired }: PendingKey, { event }: WatchedState): boolean {
     const { node } = this.#feed.nodes;
     const leftMs = (event.listed?.expiresAtMs || Infinity) - node.nowMs();
     return isReportedExpired && leftMs <= CLOCK_DRIFTS_MAX * node.config.driftMaxMs;
   }
+}
+
+function incompleteCopy(): HutchError {
+  return new HutchError("unavailable", "Cannot report all keys: some cannot be read now");
 }
 
 function valueBytesOf(listed: ListedKey | undefined): number {
