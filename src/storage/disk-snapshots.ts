@@ -124,7 +124,7 @@ export class DiskSnapshots {
     const why = names.includes(name)
       ? "there is one of that name"
       : names.length >= SNAPSHOTS_MAX
-        ? `there are ${SNAPSHOTS_MAX}; remove one first`
+        ? `there are ${SNAPSHOTS_MAX}; remove one that you no longer need`
         : "";
     if (why !== "")
       throw new HutchError("snapshot-conflict", `Cannot take snapshot "${name}": ${why}`);

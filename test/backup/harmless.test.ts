@@ -231,7 +231,7 @@ test("a restore refuses beside a deletion on another node, and read-only ends th
     () => json(`GET /v1/deletions/doomed/${id}`),
     ({ state }) => state !== "running",
   );
-  expect(job.problem).toContain("made read-only");
+  expect(job.problem).toMatch(/made read-only.*would also take the keys written since/);
   await cluster.restart(2);
   await store.restore(saved, ["--exact"]);
   await store.setBucket("doomed", { readOnly: false });

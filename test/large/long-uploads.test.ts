@@ -68,6 +68,13 @@ function expectRefused(cluster, results) {
   expect(chunksIn(cluster).size).toBe(0);
 }
 
+function expectRepeatWorks(cluster, strong) {
+  expectWhole(
+    cluster,
+    uploadAround(cluster, strong, () => cluster.world.run(1000)),
+  );
+}
+
 describe.each([
   ["an ordinary bucket", false],
   ["a strong bucket", true],
@@ -92,18 +99,20 @@ describe.each([
     expectWhole(cluster, results);
   });
 
-  test("fail if their node was cut off for gc-delay", () => {
+  test("fail if their node was cut off for gc-delay, and can then be repeated", () => {
     const cluster = withBucket(strong);
     const results = uploadAround(cluster, strong, () => cutOffUploader(cluster, SILENCE_MS));
     expectRefused(cluster, results);
+    expectRepeatWorks(cluster, strong);
   });
 
-  test("fail if their node was suspended for gc-delay", () => {
+  test("fail if their node was suspended for gc-delay, and can then be repeated", () => {
     const cluster = withBucket(strong);
     const results = uploadAround(cluster, strong, () => {
       cluster.machines[0].sleep(SILENCE_MS);
       cluster.world.run(SILENCE_MS);
     });
     expectRefused(cluster, results);
+    expectRepeatWorks(cluster, strong);
   });
 });

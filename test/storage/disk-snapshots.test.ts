@@ -148,8 +148,11 @@ describe("a snapshot", () => {
     expect(await codeOf(take(opened, "a"))).toBe("snapshot-conflict");
     for (let i = 1; i < SNAPSHOTS_MAX; i++) await take(opened, `s${i}`);
     expect(await codeOf(take(opened, "more"))).toBe("snapshot-conflict");
+    await expect(take(opened, "more")).rejects.toThrow("remove one that you no longer need");
+    const kept = names(opened).filter((name) => name !== "s5");
     await opened.store.diskSnapshots.remove("s5");
     await take(opened, "more");
+    expect(names(opened).toSorted()).toEqual([...kept, "more"].toSorted());
     expect(names(opened)).toHaveLength(SNAPSHOTS_MAX);
     expect(await codeOf(opened.store.diskSnapshots.remove("none"))).toBe("no-such-snapshot");
     expect(await codeOf(opened.store.diskSnapshots.remove("../x"))).toBe("bad-request");

@@ -54,7 +54,8 @@ export function installKey(from: string | undefined, { file }: KeyOptions): void
   if (secrets.length + added.length > KEYS_MAX)
     throw new HutchError(
       "bad-config",
-      `Cannot install a key: "${file}" would have more than ${KEYS_MAX}; remove one first`,
+      `Cannot install a key: "${file}" would have more than ${KEYS_MAX}, and a node may still ` +
+        "seal with any of them; finish the earlier key rotation first, each step on all nodes",
     );
   writeKeyFile(file, [...secrets, ...added]);
   print(`installed ${added.map(nameOf).join(", ")}`);
@@ -77,7 +78,7 @@ export function removeKey(name: string, { file }: KeyOptions): void {
   if (chosen === secrets[0])
     throw new HutchError(
       "bad-config",
-      `Cannot remove ${name}: it seals; switch to another key first`,
+      `Cannot remove ${name}: it seals; switch all nodes to another key first`,
     );
   writeKeyFile(
     file,

@@ -106,7 +106,8 @@ export async function placeOf(
   if (isLost === undefined)
     note(
       `hutch: warning: could not check that bucket "${bucket}" still has the keys before line ${place.line}, ` +
-        "because an older version wrote the checkpoint; if the bucket was emptied, import again with --from-line 1",
+        "because an older version wrote the checkpoint; if the bucket was emptied, they are missing; " +
+        "--from-line 1 starts over, and applies any increments again",
     );
   return { ...place, hasIncrements };
 }

@@ -68,6 +68,6 @@ function whyIncomplete(keys: readonly Uint8Array[]): string {
   const more = keys.length > 1 ? ` and at least ${keys.length - 1} more` : "";
   return (
     `the other cluster refuses the key ${first}${more}, and its log says why; ` +
-    "a large value from before the link has to be written again or deleted"
+    "a large value from before the link stays in this cluster"
   );
 }

@@ -31,7 +31,8 @@ export function linkFindings(nodes: readonly CheckedNode[]): Finding[] {
       {
         code: "link-incomplete",
         severity: "warning",
-        remedy: "`hutch links` on that node names a refused key. Write it again, or delete it.",
+        remedy:
+          "`hutch links` on that node names a refused key, and the log of the other cluster says why.",
       },
       (names) => `Replication of ${links(incomplete)} omits keys of ${names} that are refused.`,
     ),

@@ -150,3 +150,16 @@ test("a Redis command can change a CRDT's key after the advised DEL", async () =
   await store.redis("redis", "DEL k");
   expect(await store.redis("redis", "APPEND k x")).toBe(1);
 });
+
+test("a full key file advises the rest of the rotation, which makes room", async () => {
+  const keys = (...words: string[]) => hutch(["keys", ...words, "--file", site.path("full.keys")]);
+  for (const step of ["new", "install", "install"]) expectExit(await keys(step), 0);
+  const { stderr } = expectExit(await keys("install"), 78);
+  expect(stderr).toContain("finish the earlier key rotation first, each step on all nodes");
+  expect(stderr).not.toContain("remove");
+  const [old, , newest] = JSON.parse((await keys("list", "--json")).stdout);
+  expect(expectExit(await keys("remove", old.name), 78).stderr).toContain("switch all nodes");
+  expectExit(await keys("use", newest.name), 0);
+  expectExit(await keys("remove", old.name), 0);
+  expectExit(await keys("install"), 0);
+});

@@ -151,8 +151,10 @@ test("an import from a checkpoint of 0.8.0 warns and resumes if its keys may hav
     const file = await olderImport(bucket, row, row);
     for (let at = 0; at < KEY_COUNT; at++) await store.delete(`${bucket}/${keyAt(at)}`);
     expect(expectExit(await store.run("import", bucket, file), 0).stderr).toMatch(
-      /could not check.*--from-line 1\nresuming at line 19/,
+      /could not check.*--from-line 1 starts over, and applies any increments again\nresuming at line 19/,
     );
+    expectExit(await store.run("import", bucket, file, "--from-line", "1"), 0);
+    expect(await keyCount(bucket)).toBe(KEY_COUNT);
   }
 });
 

@@ -11,9 +11,13 @@ test.each(SCENARIOS.map((scenario) => [scenario.name, scenario] as const))("%s",
   expect(() => scenario(1)).not.toThrow(),
 );
 
-test.each([0, 2 * GC_DELAY_MS])(
-  "a refused import of an export that is %d ms old names a remedy that works",
-  (ageMs) => {
+test.each([
+  [0, "start"],
+  [2 * GC_DELAY_MS, "start"],
+  [2 * GC_DELAY_MS, "remove"],
+])(
+  "a refused import of an export that is %d ms old names a remedy that works: %s the nodes",
+  (ageMs, remedy) => {
     const run = new HorizonRun("remedy", 5);
     const { cluster, replicas, fallbacks } = run;
     run.write(replicas[0]!, "PUT", "ALL");
@@ -25,7 +29,14 @@ test.each([0, 2 * GC_DELAY_MS])(
     for (const index of replicas.slice(1)) cluster.crash(index);
     cluster.world.run(3000);
     expect(imported()).toMatch(/quorum of primary replicas.*start the nodes that are down/);
-    for (const index of replicas.slice(1)) cluster.restart(index);
+    expect(imported()).toContain("or `hutch remove` lost ones, and import this record again");
+    for (const index of replicas.slice(1)) {
+      if (remedy === "start") cluster.restart(index);
+      else cluster.destroy(index);
+    }
+    const operator = new SimOperator(cluster);
+    for (const index of remedy === "remove" ? replicas.slice(1) : [])
+      expect(cluster.world.runUntil(operator.remove(index))).toBe(true);
     cluster.quiesce();
     expect(JSON.parse(imported())).toMatchObject({ imported: 1, failed: 0 });
   },

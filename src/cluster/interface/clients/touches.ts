@@ -131,7 +131,10 @@ export class Touches {
 
   #isDue({ siblings, conflictMode }: ReadResult, ttlMs: number): boolean {
     const expiring = siblings.filter(({ isDeleted, expiresAtMs }) => !isDeleted && expiresAtMs > 0);
-    if (expiring.some(({ large }) => large !== undefined)) throw refusal("it is a large value");
+    if (expiring.some(({ large }) => large !== undefined))
+      throw siblings.filter(({ isDeleted }) => !isDeleted).length === 1
+        ? refusal("it is a large value", WRITE_AGAIN)
+        : refusal("one of its siblings is a large value");
     const takesUpdates =
       conflictMode !== "lww" && siblings.every((each) => each.isMerged || each.isDeleted);
     if (!takesUpdates && expiring.some(({ isMerged }) => isMerged))
@@ -149,9 +152,10 @@ async function afterWrite(read: () => ReadResult | Promise<ReadResult>): Promise
   }
 }
 
-function refusal(why: string): HutchError {
-  return new HutchError(
-    "not-implemented",
-    `Cannot touch the key: ${why}; write it again with If-Match and a new TTL`,
-  );
+/** Only for a single plain value. Such a write would replace all siblings, and make a CRDT a plain value. */
+const WRITE_AGAIN =
+  "read it, and write it again with its Content-Type and metadata, its ETag in If-Match and a new TTL";
+
+function refusal(why: string, advice = "give such a key its TTL when you write it"): HutchError {
+  return new HutchError("not-implemented", `Cannot touch the key: ${why}; ${advice}`);
 }

@@ -306,13 +306,13 @@ export class Buckets {
   /** Throws `too-many-buckets` where the bucket cannot get these properties. */
   expectRoom(name: string, explicit: Partial<BucketProperties>): void {
     if (!this.hasRoomFor(name, explicit)) {
-      const reason = `${LISTED_BUCKETS_MAX} buckets are listed; delete one, or write without this request`;
+      const reason = `${LISTED_BUCKETS_MAX} buckets are listed; write its keys without this request`;
       throw tooManyBuckets("list", name, reason);
     }
     const configured = this.table.where(isConfigured);
     if (configured.size < CONFIGURED_BUCKETS_MAX || configured.has(name) || areDefaults(explicit))
       return;
-    const reason = `${CONFIGURED_BUCKETS_MAX} buckets have properties; delete one, or reset one to the defaults`;
+    const reason = `${CONFIGURED_BUCKETS_MAX} buckets have properties; delete empty ones that are no longer used`;
     throw tooManyBuckets("set the properties of", name, reason);
   }
 

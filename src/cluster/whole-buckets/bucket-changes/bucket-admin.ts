@@ -351,7 +351,7 @@ export class BucketAdmin {
     throw new HutchError(
       "link-conflict",
       `Cannot link bucket "${name}": key "${utf8Text(key) ?? hex(key)}" holds a large value, whose chunks ` +
-        "stay in this cluster; delete the key, or write it again under the lower limit",
+        "stay in this cluster; keep large values in a bucket that is not linked",
     );
   }
 

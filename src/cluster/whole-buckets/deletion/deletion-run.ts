@@ -37,7 +37,12 @@ import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts
 import type { Pace } from "../../peers/pacing/pace.ts";
 import { isExpected } from "../../peers/topics.ts";
 import type { KeyOperations } from "./key-operations.ts";
-import { type DeletionTable, LOST_STATE, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
+import {
+  type DeletionTable,
+  KEYS_MAY_REMAIN,
+  LOST_STATE,
+  PROBLEM_CHARACTERS_MAX,
+} from "./deletion-table.ts";
 import type { PagedDeletes } from "./paged-deletes.ts";
 import { expectHintsDelivered } from "./undelivered-hints.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
@@ -62,8 +67,6 @@ export interface RunParts {
   readonly exchange: BucketExchange;
 }
 
-const BEGIN_AGAIN = "begin it again if the keys should go";
-
 /** The effect of each interruption on the job. `stop` leaves it to the next start of the node. */
 const ENDINGS = {
   stop: {},
@@ -71,11 +74,11 @@ const ENDINGS = {
   "lost-state": { state: "failed", problem: LOST_STATE },
   "read-only": {
     state: "failed",
-    problem: `The bucket was made read-only, which ends a deletion; ${BEGIN_AGAIN}`,
+    problem: `The bucket was made read-only, which ends a deletion; ${KEYS_MAY_REMAIN}`,
   },
   "maybe-read-only": {
     state: "failed",
-    problem: `The bucket may have been read-only while the node of this deletion was away; ${BEGIN_AGAIN}`,
+    problem: `The bucket may have been read-only while the node of this deletion was away; ${KEYS_MAY_REMAIN}`,
   },
 } as const satisfies Record<string, Partial<PrefixDeletion>>;
 

@@ -35,10 +35,14 @@ const TEXT_BYTES_MAX = 4096;
 /** A character takes at most three bytes. */
 export const PROBLEM_CHARACTERS_MAX = 1000;
 
+/** Ends the problem of an interrupted job. It advises no repeat, because a new job has a later timestamp. */
+export const KEYS_MAY_REMAIN =
+  "keys may remain; a new deletion would also take the keys written since, so list the prefix before you decide";
+
 /** The problem of a job on a node that went back in time. */
 export const LOST_STATE =
   "The node of this deletion has lost its latest state, in which the deletion may have been cancelled; " +
-  "begin it again if the keys should go";
+  KEYS_MAY_REMAIN;
 
 export const DELETION_ENTRY: Message<PrefixDeletion> = message(
   struct<PrefixDeletion>({

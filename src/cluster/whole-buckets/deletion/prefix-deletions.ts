@@ -148,7 +148,7 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     throw new HutchError(
       "bad-request",
       `Cannot delete a prefix of bucket "${bucketName}": it is a cache, which has no list of its keys; ` +
-        "use the empty prefix, which flushes it, or delete the keys one by one",
+        "delete the keys one by one",
     );
   }
 

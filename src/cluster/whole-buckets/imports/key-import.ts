@@ -96,7 +96,8 @@ export class KeyImport {
     return new HutchError(
       cause.code,
       `${cause.message}; an import of older versions needs a quorum of primary replicas, because a hint could ` +
-        "be mistaken for a deleted value; start the nodes that are down, or `hutch remove` lost ones, and import again",
+        "be mistaken for a deleted value; start the nodes that are down, or `hutch remove` lost ones, " +
+        "and import this record again",
       { retry: cause.retry, data: cause.data, cause },
     );
   }

@@ -50,6 +50,21 @@ test("many buckets: two nodes take the last place at once, and the next bucket i
   expect(setBucket(cluster, 0, "more", { ttl: 3 }).status).toBe(200);
 });
 
+test("many buckets: the advice at each limit reaches the goal, and loses no key", () => {
+  const configured = entriesNamed("b", CONFIGURED_BUCKETS_MAX, { explicit: { ttl: 3600 } });
+  const cluster = clusterWith("advice", configured, 2);
+  const write = (bucket) => cluster.request(0, `/v1/kv/${bucket}/k`, { method: "PUT", body: "v" });
+  expect(setBucket(cluster, 0, "plain", {}).text).toContain("write its keys without this request");
+  for (const bucket of ["plain", "b0"]) expect(write(bucket).status).toBe(204);
+
+  expect(setBucket(cluster, 0, "more", { ttl: 3 }).text).toContain("delete empty ones");
+  expect(codeOf(cluster.request(0, "/v1/buckets/b0", DELETE))).toBe("409 bucket-not-empty");
+  expect(cluster.request(0, "/v1/buckets/b1", DELETE).status).toBe(204);
+  expect(setBucket(cluster, 0, "more", { ttl: 3 }).status).toBe(200);
+  for (const bucket of ["plain", "b0"])
+    expect(cluster.request(1, `/v1/kv/${bucket}/k`).text).toBe("v");
+});
+
 test("many buckets: a node fetches a whole table that it lacks", () => {
   const cluster = clusterWith("whole", []);
   const { buckets } = cluster.clusterOf(0).local;
