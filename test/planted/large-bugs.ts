@@ -1,5 +1,6 @@
 /** Mistakes with values that lie in chunks, as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const VALUES = "cluster/keys/large/large-values.ts";
 const TICKET = "cluster/keys/large/upload-ticket.ts";
@@ -122,4 +123,10 @@ export const LARGE: readonly PlantedBug[] = [
       },
     ],
   },
+  bugOfTest(
+    "sweep-reads-one-page",
+    "Each sweep reads only the first tickets of a partition, which live values keep.",
+    ["large/chunk-sweep.test.ts", "behind a page of live ones"],
+    ["cluster/keys/large/chunk-sweep", "from = page.next;", ""],
+  ),
 ];

@@ -6,7 +6,8 @@
  * chunks and the ticket are deleted. By then no write that refers to the upload can be in flight or in a hint, and its
  * last reader has ended. One unresponsive replica postpones this, because it may have the only copy of a version.
  *
- * A sweep runs at least hourly.
+ * A sweep reads all tickets, because live values keep theirs, at the pace of background work. The next one begins at
+ * most an hour after its end.
  */
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { equalBytes } from "../../../base/bytes.ts";
@@ -24,6 +25,8 @@ import type { Coordination } from "../replicated/coordination.ts";
 import { gatherState } from "../replicated/coordinate-get.ts";
 
 const READ_MS_MAX = 5000;
+/** An estimate of the work for one ticket. The elapsed time is mostly spent waiting for the replicas. */
+const LOOK_WORK_MS = 0.25;
 
 export class ChunkSweep {
   /** For the metrics. */
@@ -55,24 +58,36 @@ export class ChunkSweep {
 
   /** Never rejects. */
   private async sweep(): Promise<void> {
-    const { clock } = this.node;
-    const { pace } = this.node.work;
+    const { view, store } = this.node;
     this.counters.sweeps++;
-    for (const partition of this.node.view.held(1)) {
-      if (this.rounds.isStopped) return;
-      const { view, id, store } = this.node;
-      if (view.preferredAt(partition, 0) !== id || !view.isServing(id)) continue;
-      const startMs = clock.monoMs();
+    for (const partition of view.held(1)) {
       try {
-        const tickets = await ticketsIn(store, partition);
-        await pace.rest(clock.monoMs() - startMs, 0);
-        for (const ticket of tickets) if (!this.rounds.isStopped) await this.look(ticket);
+        await this.sweepPartition(partition);
       } catch (thrown) {
         if (!(thrown instanceof HutchError || thrown instanceof DecodeError)) throw thrown;
         store.reportDamage(thrown);
         this.postpone(thrown);
       }
     }
+  }
+
+  private async sweepPartition(partition: number): Promise<void> {
+    const { clock, store, parameters, work } = this.node;
+    let from: Uint8Array | undefined;
+    do {
+      const { view, id } = this.node;
+      if (this.rounds.isStopped) return;
+      if (view.preferredAt(partition, 0) !== id || !view.isServing(id)) return;
+      const startMs = clock.monoMs();
+      const page = await ticketsIn(store, partition, parameters.sweepPageTickets, from);
+      await work.pace.rest(clock.monoMs() - startMs, 0);
+      for (const ticket of page.tickets) {
+        if (this.rounds.isStopped) return;
+        await this.look(ticket);
+        await work.pace.rest(LOOK_WORK_MS, 0);
+      }
+      from = page.next;
+    } while (from !== undefined);
   }
 
   private async look(held: OpenTicket): Promise<void> {

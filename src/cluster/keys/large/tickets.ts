@@ -16,17 +16,30 @@ export interface OpenTicket extends Ticket, Upload {
   readonly hlc: number;
 }
 
-/** The limit for one partition in one sweep. */
-const TICKETS_MAX = 1000;
+export interface TicketPage {
+  readonly tickets: readonly OpenTicket[];
+  /** The internal key at which the next page begins; `undefined` after the last page. */
+  readonly next: Uint8Array | undefined;
+}
+
 /** All buckets of chunks come after all others. */
 const ALL_CHUNKS = new TextEncoder().encode(chunkBucketOf(""));
 
-/** Up to `TICKETS_MAX` tickets. The rest follow once these are deleted. Throws `CorruptionError`, `DecodeError`. */
-export async function ticketsIn(store: Store, partition: number): Promise<readonly OpenTicket[]> {
+/**
+ * One page. Deleted tickets count towards `entriesMax`. Throws `CorruptionError`, `DecodeError`.
+ *
+ * @param from `next` of the previous page
+ */
+export async function ticketsIn(
+  store: Store,
+  partition: number,
+  entriesMax: number,
+  from: Uint8Array = internalKeyOf(partition, ALL_CHUNKS, EMPTY_BYTES),
+): Promise<TicketPage> {
   const tickets: OpenTicket[] = [];
-  const lower = internalKeyOf(partition, ALL_CHUNKS, EMPTY_BYTES);
-  using scan = new PartitionScan(store, [partition], { lower, upper: undefined }, false);
-  while (tickets.length < TICKETS_MAX && (await scan.hasKey())) {
+  using scan = new PartitionScan(store, [partition], { lower: from, upper: undefined }, false);
+  for (let entries = 0; await scan.hasKey(); entries++) {
+    if (entries >= entriesMax) return { tickets, next: scan.key.slice() };
     const name = bucketNameOf(scan.key);
     const prefix = bucketPrefix(name);
     const key = scan.key.subarray(internalPrefixBytes(prefix));
@@ -43,5 +56,5 @@ export async function ticketsIn(store: Store, partition: number): Promise<readon
     }
     scan.next();
   }
-  return tickets;
+  return { tickets, next: undefined };
 }

@@ -15,6 +15,8 @@ export const NODE_PARAMETERS = {
   expiryPageKeys: 256,
   /** The hints that are read from the store at once. */
   handoffPageHints: 128,
+  /** The tickets of large values that the sweep reads at once. */
+  sweepPageTickets: 1000,
   /** The protocol version that gossip announces. The other members use no later capability beside this node. */
   announcedVersion: VERSIONS.max,
 };

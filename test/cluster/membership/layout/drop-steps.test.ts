@@ -45,7 +45,7 @@ async function dropping(keyCount: number) {
   await store.apply(batch);
   const drop = await stepsOf(() => handoverOf(store).dropForeign());
   const again = await stepsOf(() => handoverOf(store).dropForeign());
-  const tickets = await stepsOf(() => ticketsIn(store, DROPPED - 1));
+  const tickets = await stepsOf(() => ticketsIn(store, DROPPED - 1, 1000));
   using snapshot = store.snapshot();
   const left = snapshot.iterator();
   left.seekToFirst();
