@@ -108,7 +108,7 @@ export class Flusher {
   }
 
   private async flushFirst(): Promise<void> {
-    const { clock, logger } = this.tables.ports;
+    const { clock } = this.tables.ports;
     try {
       await this.flush(this.queue[0]!);
       this.queue.shift();
@@ -119,7 +119,7 @@ export class Flusher {
       if (!isPassing(error)) throw error;
       this.tellWaiting(error);
       this.lastFailure = messageOf(error);
-      logger.warn("flush_postponed", { reason: this.lastFailure });
+      this.tables.warnings.warn("flush_postponed", { reason: this.lastFailure });
       await clock.sleep(RETRY_MS);
     }
   }

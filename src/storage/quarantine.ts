@@ -82,8 +82,8 @@ export class Quarantine {
       this.tables.failStop.failUnlessPassing(error);
       // The SSTable stays. Reads of its corrupt blocks fail individually, and a later one triggers another attempt.
       if (!isPassing(error)) throw error;
-      const { logger, clock } = this.tables.ports;
-      logger.warn("quarantine_postponed", { file, reason: messageOf(error) });
+      const { clock } = this.tables.ports;
+      this.tables.warnings.warn("quarantine_postponed", { file, reason: messageOf(error) });
       await clock.sleep(RETRY_MS);
       return false;
     }

@@ -17,6 +17,7 @@ import { dataFilesOf, type ManifestEdit } from "./levels/manifest-edit.ts";
 import { MapBudget } from "./map-budget.ts";
 import { Memtable, memtableCapacity } from "./memory/memtable.ts";
 import { type StoreOptions, blobValueBytesAt } from "./options.ts";
+import { RepeatedWarnings } from "../ports/minute-log.ts";
 import { removeTable } from "./remove-unused.ts";
 import { ReadingJobs } from "./reading-jobs.ts";
 import type { StorePorts } from "./store-ports.ts";
@@ -39,6 +40,7 @@ export class TableSet {
   readonly manifest: Manifest;
   readonly failStop: FailStop;
   readonly readingJobs: ReadingJobs;
+  readonly warnings: RepeatedWarnings;
   readonly blobs: BlobUses;
   readonly views: ViewOwner;
   /** Compaction, quarantine and ingestion never change the levels under each other. */
@@ -65,6 +67,7 @@ export class TableSet {
     this.manifest = manifest;
     this.failStop = new FailStop(ports.logger);
     this.readingJobs = new ReadingJobs(ports, this.failStop);
+    this.warnings = new RepeatedWarnings(ports);
     this.cache = new BlockCache(options.blockCacheBytes);
     this.blobs = new BlobUses(ports, this.cache);
     const { tables, lostRanges } = manifest.state.levels;

@@ -266,7 +266,7 @@ export class WritePath {
     try {
       this.freeze(0, 0);
     } catch (error) {
-      this.tables.ports.logger.warn("memtable_not_continued", { reason: messageOf(error) });
+      this.tables.warnings.warn("memtable_not_continued", { reason: messageOf(error) });
     }
   }
 

@@ -3,7 +3,7 @@ import { utf8 } from "../../src/base/bytes.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { chunksIn, writeRequest } from "./large.scenes.ts";
 
-const GC_DELAY_MS = 6000;
+const GC_DELAY_MS = 7000;
 
 function upload(cluster: SimCluster, key: string) {
   const { clients } = cluster.clusterOf(0);
@@ -17,7 +17,7 @@ function upload(cluster: SimCluster, key: string) {
 function withValues(count: number) {
   const cluster = new SimCluster("chunk sweep", {
     nodes: 3,
-    flags: { gcDelayMs: "6s", requestTimeoutMaxMs: "2s", hintTtlMs: "3s", driftMaxMs: "1s" },
+    flags: { gcDelayMs: "7s", requestTimeoutMaxMs: "2s", hintTtlMs: "3s", driftMaxMs: "1s" },
     ports: () => ({ parameters: { sweepPageTickets: 1 } }),
   }).form();
   cluster.request(0, "/v1/buckets/films", { method: "PUT", body: `{"valueBytesMax":"1GiB"}` });
@@ -36,4 +36,12 @@ test("the sweep frees deleted values behind a page of live ones", () => {
   }
   cluster.world.run(3 * GC_DELAY_MS);
   expect(chunksIn(cluster).size).toBe(20);
+});
+
+test("while a replica is down, a node warns of the postponed sweep once a minute", () => {
+  const cluster = withValues(10);
+  cluster.crash(2);
+  cluster.world.run(30_000);
+  const lines = cluster.world.log.filter(({ event }) => event === "chunk_sweep_postponed");
+  expect(lines.length).toBeWithin(1, 3);
 });

@@ -129,4 +129,16 @@ export const LARGE: readonly PlantedBug[] = [
     ["large/chunk-sweep.test.ts", "behind a page of live ones"],
     ["cluster/keys/large/chunk-sweep", "from = page.next;", ""],
   ),
+  bugOfTest(
+    "sweep-warns-for-each-value",
+    "While a replica is down, the sweep logs a warning for each large value.",
+    ["large/chunk-sweep.test.ts", "once a minute"],
+    ["cluster/keys/large/chunk-sweep", "node.warnings.warn(", "node.logger.warn("],
+  ),
+  bugOfTest(
+    "store-warns-at-each-retry",
+    "A store without file descriptors logs a warning at each attempt.",
+    ["storage/descriptors.test.ts", "once a minute"],
+    ["storage/table-set", "new RepeatedWarnings(ports)", "ports.logger as never"],
+  ),
 ];

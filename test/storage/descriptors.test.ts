@@ -4,6 +4,7 @@ import { utf8 } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { Disk } from "../../src/ports/disk.ts";
+import { silentLogger } from "../../src/ports/logger.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import type { DiskCall, DiskCallKind } from "../../src/simulated-world/disk-faults.ts";
 import { loadManifest, Manifest } from "../../src/storage/levels/manifest.ts";
@@ -130,6 +131,21 @@ test("none left for a while: writes are refused until there are some, and none t
   for (let i = 0; i < 40; i++) await write(opened, `key-${i}`, "y".repeat(400), acknowledged);
   expect(acknowledged.get("key-39")).toBe("y".repeat(400));
   expectSame(opened, acknowledged);
+  await opened.close();
+});
+
+test("none left for a while: each warning is logged once a minute", async () => {
+  const disk = new SimDisk({ seed: "warnings" });
+  const events: string[] = [];
+  const logger = { ...silentLogger, warn: (event) => void events.push(event) };
+  const opened = await openStore({ ...worldOn(disk), logger }, OPTIONS);
+  await write(opened, "flushed", "x", new Map());
+  await opened.store.flush();
+  disk.faults.openFilesMax = 0;
+  for (let i = 0; i < 40; i++) await write(opened, `key-${i}`, "x".repeat(100), new Map());
+  for (let i = 0; i < 3; i++) await shed(() => opened.store.scrub());
+  expect(events.toSorted()).toEqual(["memtable_not_continued", "scrub_postponed"]);
+  disk.faults.openFilesMax = Infinity;
   await opened.close();
 });
 

@@ -22,7 +22,7 @@ import type { LinkTable } from "./link-table.ts";
 import type { OwnersWord } from "./owners-word.ts";
 
 type NodeParts = NodeWith<
-  "identity" | "config" | "clock" | "logger" | "buckets" | "cluster" | "nowMs"
+  "identity" | "config" | "clock" | "warnings" | "buckets" | "cluster" | "nowMs"
 >;
 
 /** The number of states of one message that are merged concurrently. */
@@ -137,11 +137,10 @@ export class LinkAnswers {
       return "stored";
     } catch (thrown) {
       if (!(thrown instanceof HutchError)) throw thrown;
-      const { logger } = this.#node;
       // Corruption is temporary, because it gets healed. Every other error that cannot be retried is permanent.
       const isPassing = thrown.retry !== "no" || thrown.code === "data-corrupt";
       if (!isPassing)
-        logger.warn("linked_state_refused", { bucket: bucketName, code: thrown.code });
+        this.#node.warnings.warn("linked_state_refused", { bucket: bucketName, code: thrown.code });
       return isPassing ? "later" : "refused";
     }
   }

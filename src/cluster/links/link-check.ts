@@ -272,7 +272,7 @@ export class LinkCheck {
     }
     this.counters.refused += refused;
     if (refused > 0)
-      this.#node.logger.warn("link_states_refused", { bucket: this.#far.bucket, refused });
+      this.#node.warnings.warn("link_states_refused", { bucket: this.#far.bucket, refused });
     return !outcomes.includes("later");
   }
 }

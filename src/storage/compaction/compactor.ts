@@ -237,8 +237,8 @@ export class Compactor {
 
   /** Resolves when the next pick may be made. Rethrows an error that is not transient. */
   private async recoverFrom(error: unknown): Promise<void> {
-    const { failStop, ports } = this.tables;
-    const { clock, logger } = ports;
+    const { failStop, ports, warnings } = this.tables;
+    const { clock } = ports;
     if (error instanceof CorruptionError) {
       const replaced = this.quarantine.replace(error.file);
       // The check of a blob may read thousands of tables, and level 0 cannot wait for that.
@@ -246,7 +246,7 @@ export class Compactor {
       else await replaced;
       await clock.sleep(CORRUPTION_RETRY_MS);
     } else if (isPassing(error)) {
-      logger.warn("compaction_postponed", { reason: messageOf(error) });
+      warnings.warn("compaction_postponed", { reason: messageOf(error) });
       await clock.sleep(RETRY_MS);
     } else throw error;
   }

@@ -73,7 +73,7 @@ export class DeadBytes {
       return this.#addUp();
     } catch (error) {
       if (!isPassing(error)) throw error;
-      this.#tables.ports.logger.warn("sample_postponed", { reason: messageOf(error) });
+      this.#tables.warnings.warn("sample_postponed", { reason: messageOf(error) });
       return this.estimate;
     }
   }

@@ -104,7 +104,7 @@ export class BlobScrub {
         return (await this.#quarantine.replace(error.file)) ? { next: lower, bytes: 0 } : undefined;
       }
       if (!isPassing(error)) throw error;
-      this.#tables.ports.logger.warn("scrub_postponed", { reason: messageOf(error) });
+      this.#tables.warnings.warn("scrub_postponed", { reason: messageOf(error) });
       return undefined;
     }
   }
@@ -145,7 +145,7 @@ export class BlobScrub {
       writeScrubMark(ports.disk, mark);
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
-      ports.logger.warn("scrub_not_marked", { reason: messageOf(error) });
+      this.#tables.warnings.warn("scrub_not_marked", { reason: messageOf(error) });
     }
   }
 

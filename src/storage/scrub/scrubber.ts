@@ -306,7 +306,7 @@ export class Scrubber {
         return "damaged";
       }
       if (!isPassing(error)) throw error;
-      this.tables.ports.logger.warn("scrub_postponed", { reason: messageOf(error) });
+      this.tables.warnings.warn("scrub_postponed", { reason: messageOf(error) });
       return "postponed";
     }
   }

@@ -135,7 +135,7 @@ export class ChunkSweep {
   private postpone(thrown: unknown): void {
     this.counters.postponed++;
     if (!this.rounds.isStopped)
-      this.node.logger.warn("chunk_sweep_postponed", { reason: messageOf(thrown) });
+      this.node.warnings.warn("chunk_sweep_postponed", { reason: messageOf(thrown) });
   }
 
   /** The merged state at that consistency level. Throws if too few replicas respond. */

@@ -30,6 +30,7 @@ import { LocalBuckets } from "./local-buckets.ts";
 import { LocalData } from "./local-data.ts";
 import type { NodeConfig, NodeDirectory, NodeIdentity } from "./node-config.ts";
 import { warnOfMangledName } from "./mangled-name.ts";
+import { RepeatedWarnings } from "../../../ports/minute-log.ts";
 import { NODE_PARAMETERS, type NodeParameters } from "./node-parameters.ts";
 import { NodeEvents } from "./node-events.ts";
 import { NodeWork } from "./node-work.ts";
@@ -71,6 +72,7 @@ export class LocalNode {
   readonly identity: NodeIdentity;
   readonly config: NodeConfig;
   readonly parameters: NodeParameters;
+  readonly warnings: RepeatedWarnings;
 
   readonly clock: Clock;
   readonly logger: Logger;
@@ -94,6 +96,7 @@ export class LocalNode {
     this.identity = directory.identity;
     this.config = config;
     this.parameters = { ...NODE_PARAMETERS, ...parts.parameters };
+    this.warnings = new RepeatedWarnings({ clock, logger });
     this.clock = clock;
     this.logger = logger;
     this.store = store;

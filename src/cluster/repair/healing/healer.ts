@@ -255,7 +255,7 @@ export class Healer {
 
   private failed(what: string, thrown: unknown): void {
     this.told.reason = messageOf(thrown);
-    this.node.logger.warn("not_healed_yet", { what, reason: this.told.reason });
+    this.node.warnings.warn("not_healed_yet", { what, reason: this.told.reason });
   }
 
   private async heal({ kind, partition, range }: LostPiece): Promise<boolean> {
@@ -352,7 +352,7 @@ export class Healer {
         await this.restorer.rebuildTree(partition);
       } catch (thrown) {
         // The index retries by itself, or the node is about to stop.
-        this.node.logger.warn("tree_not_rebuilt", { partition, reason: messageOf(thrown) });
+        this.node.warnings.warn("tree_not_rebuilt", { partition, reason: messageOf(thrown) });
       }
   }
 }
