@@ -25,6 +25,8 @@
  * - When changes overlap, a node that has skipped a layout reports its handover after the nodes that stand at that
  *   layout. Reads follow the least report, and would move to replicas without its data. The others may skip the layout
  *   of a member that is passed over, so its report of that layout does not count, even if a removal ends its excuse.
+ * - An absent node that has synced the version that passed over it is waited for again. It then counts for the majority
+ *   that permits another absence, and the two could form a read quorum in a layout that has retired without it.
  */
 import { assert } from "../base/assert.ts";
 import type { Layout } from "./layout.ts";
@@ -91,12 +93,12 @@ export class LayoutTrackers {
   }
 
   private counted(node: string, tracker: Tracker): number {
-    const reached = this.of(node)[tracker];
+    const reached = this.of(node);
     const excuse = this.excuses.get(node);
-    if (excuse === undefined) return reached;
+    if (excuse === undefined || reached.sync >= excuse.passedOverIn) return reached[tracker];
     // While the node was passed over, the others may have skipped the layout at which its sync stands.
-    if (tracker === "sync" && reached < excuse.passedOverIn) return excuse.upTo;
-    return Math.max(reached, excuse.upTo);
+    if (tracker === "sync") return excuse.upTo;
+    return Math.max(reached[tracker], excuse.upTo);
   }
 
   /** The version whose replicas every write in flight reaches, so that the handover to them may start. */

@@ -1,5 +1,6 @@
 /** Mistakes in passing over the members that are down during a layout change. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 export const ABSENCES: readonly PlantedBug[] = [
   {
@@ -50,4 +51,10 @@ export const ABSENCES: readonly PlantedBug[] = [
       },
     ],
   },
+  bugOfTest(
+    "returned-member-stays-excused",
+    "A layout retires although a member that counts for its majority still reads from it.",
+    ["ring/absences.test.ts", "a member that has handed over is waited for again"],
+    ["ring/layout-trackers", "|| reached.sync >=", '|| tracker === "sync" && reached.sync >='],
+  ),
 ];

@@ -65,3 +65,22 @@ test("a removal does not move reads to a reverted layout that only the absent me
   const returned = reported(removed, [...rest, away], { ack: 5, sync: 5, syncAck: 1 });
   expect(returned.readLayout.version).toBe(5);
 });
+
+test("a member that has handed over is waited for again, until it confirms or is passed over anew", () => {
+  const handedOver = reported(passed, [away, ...rest], { ack: 2, sync: 2, syncAck: 1 });
+  const passOver = (state: LayoutState, id: string): LayoutState =>
+    state.withLayout(
+      state.nextAs(start.newest),
+      [],
+      [{ id, version: state.nextVersion, partitions: [1] }],
+    );
+  const oldest = (state: LayoutState): number => state.retired().layouts[0]!.version;
+  const both = reported(passOver(handedOver, second), rest, { ack: 3, sync: 2, syncAck: 2 });
+  // Neither of the two has heard of version 3, so together they are a read quorum of version 1.
+  expect([handedOver.readLayout.version, handedOver.isStale(second)]).toEqual([1, false]);
+  expect([both.readLayout.version, oldest(both)]).toEqual([2, 1]);
+  expect(both.trackers.behind("syncAck", 2)).toEqual([away]);
+  expect([both.absences.has(away), both.isStale(away)]).toEqual([true, true]);
+  expect(oldest(both.report(away, { syncAck: 2 }))).toBe(2);
+  expect(oldest(passOver(both, away))).toBe(2);
+});
