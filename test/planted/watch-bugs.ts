@@ -124,4 +124,17 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
       },
     ],
   },
+  {
+    name: "catch-up-outlasts-expiry",
+    what: "A catch-up goes on although the expired keys of its gap may have been collected.",
+    foundBy: "slow catch-up",
+    scenario: "an expiry",
+    edits: [
+      {
+        file: "cluster/whole-buckets/watching/catch-up.ts",
+        find: "this.#mayLackExpiry(gap)",
+        replace: "false",
+      },
+    ],
+  },
 ];

@@ -24,6 +24,8 @@ const GROUP_MAX = 1024;
 export interface Gap {
   readonly watcher: Watcher;
   readonly sinceMs: number;
+  /** `sinceMs` was older than `gc-delay` from the start, as after a long outage of the node. */
+  readonly wasOld: boolean;
   /** `undefined` until the node has responded, and so has accepted the marker. */
   cursor: FeedCursor | undefined;
   /** The node has failed to respond. The watch goes on without it, and its markers say so. */
@@ -47,7 +49,8 @@ export class CatchUp {
   /** @param sinceMs is older than `gc-delay` after a long outage, whose writes this node may have alone */
   add(watcher: Watcher, sinceMs: number): void {
     const { isAway } = this.follower;
-    this.gaps.set(watcher, { watcher, sinceMs, cursor: undefined, isAway, isAlone: false });
+    const wasOld = sinceMs < this.#feed.nodes.oldestMs;
+    this.gaps.set(watcher, { watcher, sinceMs, cursor: undefined, isAway, isAlone: false, wasOld });
   }
 
   followerChanged(): void {
@@ -123,11 +126,26 @@ export class CatchUp {
     for (const gap of group) {
       const { watcher } = gap;
       if (this.gaps.get(watcher) !== gap || !watcher.pending.wantsBatch) continue;
+      if (this.#mayLackExpiry(gap)) {
+        // Its marker stays before the gap, so the client gets `too-old` when it reconnects.
+        this.#feed.remove(watcher);
+        continue;
+      }
       let at = bisect(names.length, (index) => names[index]!.text < watcher.prefix);
       while (names[at]?.text.startsWith(watcher.prefix) === true) watcher.notify(names[at++]!);
       gap.cursor = next;
       if (!next.hasMore) this.gaps.delete(watcher);
     }
+  }
+
+  /**
+   * The gap has become older than `gc-delay` while it waited for its reader. A node refuses such a position if it has
+   * collected a later delete, but it cannot tell that of an expiry (`collected-history.ts`).
+   */
+  #mayLackExpiry({ sinceMs, wasOld, isAway }: Gap): boolean {
+    const { nodes, name } = this.#feed;
+    if (wasOld || isAway || sinceMs >= nodes.oldestMs) return false;
+    return nodes.node.buckets.get(name).properties.expiryEvents === true;
   }
 }
 

@@ -10,6 +10,7 @@
 import type { NodeId } from "../../../gossip/member.ts";
 import { type FeedCursor, advanced } from "./feed-cursor.ts";
 import type { ChangeBatch, ChangedName, WatchedNodes } from "./watched-nodes.ts";
+import type { Watcher } from "./watcher.ts";
 
 /** How long a poll waits for a change. Its response also reports the node's position. */
 const POLL_WAIT_MS = 2000;
@@ -28,6 +29,7 @@ export interface FollowedFeed {
   notify(names: readonly ChangedName[], ticketMax: number): void;
   /** The follower has admitted tickets, or its node has gone or returned. */
   followerChanged(node: NodeId): void;
+  remove(watcher: Watcher): void;
   fail(thrown: unknown): void;
 }
 
