@@ -17,6 +17,10 @@ jobs:
         with:
           # The tests run the released programs from their commits.
           fetch-depth: 0
+      # The oldest Node that the manual promises. The other jobs have that of their runner.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
       - uses: mamba-org/setup-micromamba@v2
       # Root installs the prerequisites, and has the privileges of every test.
       - run: sudo env "PATH=$PATH" CI=true TEST_SKIPS=optional .ci/run

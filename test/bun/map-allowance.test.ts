@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { LOWER_CHECKS, MapAllowance, RAISE_CHECKS } from "../../src/bun/memory/map-allowance.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
+import { lackingProc, testUnless } from "../harness/skips.ts";
 import { fakeMeter } from "../support/fakes/fake-meter.ts";
 
 const MIB = 2 ** 20;
@@ -36,22 +37,27 @@ test("the limit rises to what would have fitted for ten minutes", () => {
   expect(allowance.mappedBytesMax).toBe(1.024 * TB);
 });
 
-test("a real process unmaps, its page tables shrink, and it takes writes all the time", async () => {
-  const directory = mkdtempSync(`${tmpdir()}/hutch-maps-`);
-  try {
-    const child = Bun.spawn([process.execPath, `${import.meta.dir}/touch-maps.ts`, directory]);
-    const { before, after, takesWrites, keptMaps, value } = await new Response(child.stdout).json();
-    expect(before.pageTableBytes).toBeGreaterThan(30 * MIB);
-    expect(after.pageTableBytes).toBeLessThan(24 * MIB);
-    expect(keptMaps).toBeGreaterThan(0);
-    expect(before.tableMaps).toBe(8);
-    // The collector scans stacks conservatively, and may find a stale reference there.
-    expect(after.tableMaps).toBeLessThanOrEqual(1);
-    expect([takesWrites, value]).toEqual([true, "value"]);
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
-});
+testUnless(lackingProc())(
+  "a real process unmaps, its page tables shrink, and it takes writes all the time",
+  async () => {
+    const directory = mkdtempSync(`${tmpdir()}/hutch-maps-`);
+    try {
+      const child = Bun.spawn([process.execPath, `${import.meta.dir}/touch-maps.ts`, directory]);
+      const { before, after, takesWrites, keptMaps, value } = await new Response(
+        child.stdout,
+      ).json();
+      expect(before.pageTableBytes).toBeGreaterThan(30 * MIB);
+      expect(after.pageTableBytes).toBeLessThan(24 * MIB);
+      expect(keptMaps).toBeGreaterThan(0);
+      expect(before.tableMaps).toBe(8);
+      // The collector scans stacks conservatively, and may find a stale reference there.
+      expect(after.tableMaps).toBeLessThanOrEqual(1);
+      expect([takesWrites, value]).toEqual([true, "value"]);
+    } finally {
+      rmSync(directory, { recursive: true });
+    }
+  },
+);
 
 test("a node unmaps its tables at the guard's word, goes on serving, and shows both in its metrics", () => {
   const limiters: ((mappedBytesMax: number) => void)[] = [];

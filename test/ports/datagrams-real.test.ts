@@ -35,20 +35,22 @@ describe("BunDatagrams", () => {
     expect(failed / expected).toBeLessThan(0.001);
   });
 
-  test("datagrams of 0, 1, 13 and 65,507 bytes of noise reach the receiver whole and harm nothing", async () => {
+  test("datagrams of noise, from empty to the largest, reach the receiver whole and harm nothing", async () => {
+    // macOS sends no more by default (`net.inet.udp.maxdgram`).
+    const largest = process.platform === "darwin" ? 9216 : 65_507;
     const node = await peers.bind();
     const lengths: number[] = [];
     node.datagrams.onReceive((bytes) => lengths.push(bytes.length));
     const stranger = dgram.createSocket("udp4");
     const port = Number(node.address.split(":")[1]);
-    for (const length of [0, 1, 13, 65_507]) {
+    for (const length of [0, 1, 13, largest]) {
       stranger.send(new Uint8Array(length).fill(length & 0xff), port, "127.0.0.1");
       await Bun.sleep(10);
     }
-    const isLargest = (): boolean => lengths.includes(65_507);
+    const isLargest = (): boolean => lengths.includes(largest);
     await peers.until(isLargest);
     stranger.close();
-    expect(lengths.filter((length) => length > 0)).toEqual([1, 13, 65_507]);
+    expect(lengths.filter((length) => length > 0)).toEqual([1, 13, largest]);
   });
 
   test("the error queue of a socket without peers alone ends no process", async () => {

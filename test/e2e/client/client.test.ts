@@ -73,7 +73,7 @@ test("a client keeps working when a node is killed, and runs as built JavaScript
       for await (const key of bucket.keys({ limit: 7 })) listed.push(key);
       expect(listed).toEqual([...all].sort());
       expect(await runInNode(cluster)).toEqual({
-        version: "v20",
+        version: expect.stringMatching(/^v(2\d|[3-9]\d)$/),
         cart: { items: ["apple"] },
         keys: ["7"],
         carried: "ü",
