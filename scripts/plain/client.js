@@ -493,10 +493,10 @@ function storedEncodingIn(headers) {
   const encoding = headers.get("Content-Encoding");
   return encoding !== null && headers.get("ETag") === etagIn(headers) ? encoding : undefined;
 }
-function ifVersion({ key, etag, context }, isStrong = false) {
+function ifVersion({ key, etag, context }, isExact = false) {
   if (etag !== "")
     return { ifMatch: etag };
-  if (isStrong && context !== "")
+  if (isExact && context !== "")
     return { ifMatch: "*", context };
   throw new RequestError("bad-config", `Cannot write "${key}" with a condition: the response has no ETag; let your proxy pass that header`);
 }
@@ -2650,6 +2650,13 @@ async function changedOf(line, codecOf) {
   return { key, keyBytes, entry, ...expired && { expired } };
 }
 
+// src/client/operations/bucket-kind.ts
+async function isCache(calls, name, options) {
+  const request = { method: "GET", path: bucketPath("buckets", name) };
+  const { cache } = await calls.any(request, false, options, readJson);
+  return Boolean(cache);
+}
+
 // src/client/bucket.ts
 var UPDATE_ATTEMPTS_MAX = 10;
 var UPDATE_PAUSE_MS_MIN = 10;
@@ -2841,7 +2848,9 @@ class Bucket {
       if (value === undefined)
         return { value: entry.value, written: undefined };
       const { context = entry.context } = options;
-      const conditional = entry.kind === "value" ? { ...keeping(entry, write), context, ...ifVersion(entry, this.#writes.isStrong) } : { ...write, context, ifNoneMatch: "*" };
+      const lacksEtag = entry.kind === "value" && entry.etag === "" && entry.context !== "";
+      const isExact = this.#writes.isStrong || lacksEtag && await isCache(this.#calls, this.name, options);
+      const conditional = entry.kind === "value" ? { ...keeping(entry, write), context, ...ifVersion(entry, isExact) } : { ...write, context, ifNoneMatch: "*" };
       try {
         const body = this.#bodyOf(value, conditional);
         return { value, written: await this.#writes.send(key, conditional, body, turn, chain) };

@@ -80,6 +80,7 @@ import {
   deleteByPrefix,
 } from "./operations/prefix-deletion.ts";
 import { changedOf } from "./operations/watched-change.ts";
+import { isCache } from "./operations/bucket-kind.ts";
 import { ifVersion } from "./wire/etags.ts";
 import { bucketPath, keyPath, writeHeaders } from "./wire/wire.ts";
 import type { Turn } from "./transport/write-order.ts";
@@ -460,9 +461,12 @@ export class Bucket<Value, Input = Value> {
       const value = await turn.calling(() => change(entry.value));
       if (value === undefined) return { value: entry.value, written: undefined };
       const { context = entry.context } = options;
+      const lacksEtag = entry.kind === "value" && entry.etag === "" && entry.context !== "";
+      const isExact =
+        this.#writes.isStrong || (lacksEtag && (await isCache(this.#calls, this.name, options)));
       const conditional =
         entry.kind === "value"
-          ? { ...keeping(entry, write), context, ...ifVersion(entry, this.#writes.isStrong) }
+          ? { ...keeping(entry, write), context, ...ifVersion(entry, isExact) }
           : { ...write, context, ifNoneMatch: "*" };
       try {
         const body = this.#bodyOf(value, conditional);

@@ -7,7 +7,9 @@ import { FakeWorld, never, reply } from "./fake-world.ts";
 
 function clientOf(delayMs: number, options: Partial<HutchClientOptions> = {}) {
   const pause = (ms: number) => sleep(world.platform, ms, undefined);
-  const world: FakeWorld = new FakeWorld(() => pause(delayMs).then(() => reply(200, "0")));
+  const world: FakeWorld = new FakeWorld(() =>
+    pause(delayMs).then(() => reply(200, "0", { ETag: '"1"' })),
+  );
   const client = new HutchClient({ urls: ["http://a:7001"], platform: world.platform, ...options });
   const bodies = () => world.sent.map(({ body }) => body).filter(Boolean);
   return { world, pause, bodies, bucket: client.bucket("demo") };

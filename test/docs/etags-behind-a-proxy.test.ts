@@ -97,7 +97,7 @@ describeUnless(lacking("nginx"))("behind nginx", () => {
     test.each(["removed", "bare"])(
       `update loses no write without an ETag (%s), ${kind}`,
       async (site) => {
-        const hasCondition = kind === "strong" && site === "removed";
+        const hasCondition = ["strong", "cache"].includes(kind) && site === "removed";
         expect(await overtakenUpdate(site, kind)).toEqual(
           hasCondition ? { code: "", value: 11 } : { code: "bad-config", value: 10 },
         );

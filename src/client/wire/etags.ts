@@ -25,15 +25,15 @@ export function storedEncodingIn(headers: Headers): string | undefined {
 /**
  * The condition of a write that replaces only this version. An empty `ifMatch` would be no condition.
  *
- * @param isStrong the bucket is known to be strong, where a context is a compare-and-swap too
+ * @param isExact the bucket is known to be strong or a cache, where a context is a compare-and-swap too
  * @throws RequestError if nothing identifies the version
  */
 export function ifVersion(
   { key, etag, context }: Pick<Written, "key" | "etag" | "context">,
-  isStrong: boolean = false,
+  isExact: boolean = false,
 ): Pick<WriteOptions, "ifMatch" | "context"> {
   if (etag !== "") return { ifMatch: etag };
-  if (isStrong && context !== "") return { ifMatch: "*", context };
+  if (isExact && context !== "") return { ifMatch: "*", context };
   throw new RequestError(
     "bad-config",
     `Cannot write "${key}" with a condition: the response has no ETag; let your proxy pass that header`,
