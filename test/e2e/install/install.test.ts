@@ -1,6 +1,6 @@
 /** hutch, installed from git as it stands here: by npm on a machine that has Node only, and by Bun. */
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
-import { readdirSync, rmSync } from "node:fs";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { adaptersWorkIn, clientWorksIn, nodeWorksIn, typesAreWhole } from "./applications.ts";
 import { cloneAsItStands, OtherMachine, useAll, whyMissing } from "./other-machine.ts";
@@ -22,6 +22,8 @@ afterAll(() => {
 const cannot = async (machine, ...command) => whyMissing(await machine.run(command));
 
 const url = `git+file://${repository}`;
+// As docs/install.md says, for npm 12.
+writeFileSync(join(withNode.home, ".npmrc"), "allow-git=root\n");
 const noNpm = await cannot(withNode, "npm", "install", "--prefer-offline", url);
 const noBun = await cannot(withBun, "bun", "add", "--prefer-offline", url);
 const deno = ["npm", "exec", "--yes", "--prefer-offline", "--package=deno@2.9.6", "--", "deno"];
