@@ -68,7 +68,7 @@ export const BUCKETS: readonly PlantedBug[] = [
   ),
   bug("refused-key-forgotten", "large link", "The cursor of a link passes a refused key.", {
     file: "cluster/links/link-check.ts",
-    find: 'if (kind === "all" && this.#refused.size > 0) return true;',
+    find: 'if (kind === "all" && progress.hasMetRefusal) return progress;',
     replace: "",
   }),
 ];

@@ -1,8 +1,10 @@
 /** Mistakes between linked clusters (`src/cluster/links`), as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const COMMANDS = "cli/links/link-commands.ts";
 const CHECK = "cluster/links/link-check.ts";
+const LONG_CHECK = "cluster/links/long-check.test.ts";
 
 export const LINKS: readonly PlantedBug[] = [
   {
@@ -88,4 +90,38 @@ export const LINKS: readonly PlantedBug[] = [
       { file: COMMANDS, find: "hasEnded(await properties(), summaries, from)", replace: "false" },
     ],
   },
+  bugOfTest(
+    "link-check-starts-over",
+    "A check of a link starts over after each failed request.",
+    [LONG_CHECK, "whose request has failed"],
+    ["cluster/links/link-check", "this.#unfinished.set(kind, progress);", ""],
+  ),
+  bugOfTest(
+    "link-check-skips-postponed-page",
+    "A check of a link completes without a page that the other cluster has postponed.",
+    [LONG_CHECK, "has postponed"],
+    ["cluster/links/check-progress", "this.#ranges = this.#postponed;", ""],
+  ),
+  bugOfTest(
+    "link-check-never-given-up",
+    "A check that is stuck at one key keeps later writes from being checked.",
+    [LONG_CHECK, "always postponed"],
+    ["cluster/links/check-progress", "<= this.#workedMs + graceMs", "<= Infinity"],
+  ),
+  bugOfTest(
+    "frequent-check-waits",
+    "No frequent check of a link runs during the full one.",
+    [LONG_CHECK, "does not wait"],
+    ["cluster/links/link-check", "void this.#checkAll();", "await this.#checkAll();"],
+  ),
+  bugOfTest(
+    "audit-restarts-frequent-check",
+    "The frequent check of a link scans the whole bucket when an audit is due.",
+    [LONG_CHECK, "an audit"],
+    [
+      "cluster/links/link-cursors",
+      'kind === "all" && this.#now.wholeDueMs',
+      "this.#now.wholeDueMs",
+    ],
+  ),
 ];

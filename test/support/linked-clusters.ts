@@ -1,5 +1,6 @@
 /** Two or more clusters in one simulated world, with a bucket that they share. */
 import { zstdCompression } from "../../src/bun/compression.ts";
+import type { NodeParameters } from "../../src/cluster/local/node/node-parameters.ts";
 import type { Flags } from "../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
@@ -14,7 +15,13 @@ export class LinkedClusters {
   readonly world: SimWorld;
   readonly sides: readonly SimCluster[];
 
-  constructor(seed: string, names: readonly string[] = ["eu", "us"], flags: Flags = {}, nodes = 3) {
+  constructor(
+    seed: string,
+    names: readonly string[] = ["eu", "us"],
+    flags: Flags = {},
+    nodes = 3,
+    parameters: Partial<NodeParameters> = {},
+  ) {
     const jobs = createNodeJobs(zstdCompression);
     this.world = new SimWorld(seed, { jobs });
     const calls = new FarCalls();
@@ -24,7 +31,7 @@ export class LinkedClusters {
         nodes,
         prefix: name,
         basePort: 7101 + 200 * at,
-        ports: (machine) => ({ outbound: calls.outboundOf(machine) }),
+        ports: (machine) => ({ outbound: calls.outboundOf(machine), parameters }),
         flags: { cluster: name, linkCheckMs: "5s", ...flags },
       });
       calls.add(side);

@@ -6,20 +6,21 @@
  *   2. Offer keys with the digests of their states, a page at a time. The other cluster says which ones it lacks.
  *   3. Send the current states of those keys.
  *   4. When the other cluster has all of them, move the cursor to the sequence that was on disk when the check began.
- *      The cursor stays if the check is interrupted, or if a state could not be stored now.
+ *      The cursor stays if the check is interrupted, or if a state could not be stored now. The next attempt
+ *      continues with the pages that are left (`check-progress.ts`).
  *
  * Each node frequently checks the keys for which it is the first replica, so that a change is offered once. It rarely
  * checks all keys that it replicates, because a first replica may be lost or replaced before it has offered a change.
- * That full check waits during a layout change.
+ * That full check runs beside the frequent ones, and waits during a layout change.
  *
  * A key that the other cluster refuses does not block other keys. It is offered again at every check, and the cursor of
  * the full check stays before it, so that the node finds it again after a restart.
  *
- * The frequent check runs every `link-check`, and every 60th is a full one. The initial copy, and an audit every 14 to
- * 18 days, cover the whole bucket. The cursor never passes the sequence that was on disk, because a full disk rolls
- * later ones back, and they are reused.
+ * The frequent check runs every `link-check`, and every 60th starts a full one. The initial copy covers the whole
+ * bucket, and so does one full check every 14 to 18 days, as an audit. The cursor never passes the sequence that was on
+ * disk, because a full disk rolls later ones back, and they are reused.
  */
-import { EMPTY_BYTES, hex } from "../../base/bytes.ts";
+import { EMPTY_BYTES, compareBytes, hex } from "../../base/bytes.ts";
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { messageOf } from "../../base/errors.ts";
 import { newestDot } from "../../causality/provenance.ts";
@@ -30,20 +31,22 @@ import { internalPrefixBytes, partitionIn } from "../../ring/partition.ts";
 import { decodeStored } from "../local/keyspace/replica-store.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { ChangeScan } from "../whole-buckets/watching/change-scan.ts";
+import { CheckProgress, type CheckRange } from "./check-progress.ts";
 import { type FarCluster, FarFailure } from "./far-cluster.ts";
 import type { CheckKind, LinkCursors } from "./link-cursors.ts";
-import { type LinkOutcome, type LinkedState, type Offered, STATES_MAX } from "./link-messages.ts";
+import { type LinkOutcome, type LinkedState, type Offered } from "./link-messages.ts";
 import type { LinkStream } from "./link-stream.ts";
 
 /** The number of frequent checks for each full check. */
 const CHECKS_PER_WHOLE = 60;
-/** The limits for the entries and bytes that are scanned in one turn. */
-const TURN_ENTRIES_MAX = 512;
+/** The limit for the bytes that are scanned in one turn. */
 const TURN_BYTES_MAX = 512 * 1024;
 /** The limit for the states in one message. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /** The pause after a failed check. It doubles with each further failure. */
 const AGAIN_MS = 1000;
+/** The attempts at the full check that one frequent check starts. */
+const FULL_ATTEMPTS_MAX = 5;
 /** The cursor moves after this many entries, even if none of them is a key of the bucket. */
 const OWN_ENTRIES_MAX = 4096;
 /** The number of refused keys that are remembered. Further ones are found again when these are accepted or deleted. */
@@ -58,9 +61,11 @@ export class LinkCheck {
   readonly #cursors: LinkCursors;
   readonly #stream: LinkStream;
   readonly #refused = new Map<string, Uint8Array>();
+  readonly #unfinished = new Map<CheckKind, CheckProgress>();
+  #isCheckingAll = false;
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
-  /** The number of consecutive incomplete checks; Infinity if the last one completed. */
+  /** The number of consecutive incomplete frequent checks; Infinity if the last one completed. */
   #failures = Infinity;
   /** The number of checks until the next full check. */
   #checksLeft = 0;
@@ -86,7 +91,7 @@ export class LinkCheck {
   /** Runs a check now, and then periodically. */
   run(): Promise<void> {
     this.#timer?.cancel();
-    this.#running ??= this.#checkAll().finally(() => {
+    this.#running ??= this.#checkFirst().finally(() => {
       this.#running = undefined;
       if (this.#isStopped) return;
       this.#timer = this.#node.clock.after(this.#pauseMs, () => void this.run());
@@ -99,65 +104,117 @@ export class LinkCheck {
     return Math.min(this.#node.config.linkCheckMs, AGAIN_MS * 2 ** this.#failures);
   }
 
-  async #checkAll(): Promise<void> {
+  async #checkFirst(): Promise<void> {
     if (this.#failures === Infinity) this.#failures = 0;
     else this.#failures++;
     try {
       const hadRefused = this.#refused.size > 0;
-      if (!(await this.#check("first"))) return;
+      const interrupted = this.#unfinished.get("first");
+      const done = await this.#check("first");
+      if (done === undefined) return;
+      // A continued check has not seen the writes during its interruption.
+      if (done === interrupted && (await this.#check("first")) === undefined) return;
       this.#failures = Infinity;
       if (hadRefused) await this.#offerRefused();
       if (hadRefused && this.#refused.size === 0) this.#checksLeft = 0;
-      // Data that arrives before this node is its replica would be skipped permanently, and its old replicas are gone
-      // by then.
-      if (--this.#checksLeft > 0 || this.#node.view.isChanging) return;
-      if (await this.#check("all")) this.#checksLeft = CHECKS_PER_WHOLE;
+      if (--this.#checksLeft <= 0 && !this.#isCheckingAll) void this.#checkAll();
     } catch (thrown) {
-      this.counters.failed++;
-      const isExpected = thrown instanceof FarFailure || thrown instanceof DecodeError;
-      const fields = { bucket: this.#far.bucket, reason: messageOf(thrown) };
-      if (isExpected || this.#isStopped) this.#node.logger.debug("link_check_ended", fields);
-      else this.#node.logger.warn("link_check_failed", fields);
-      this.#node.store.reportDamage(thrown);
+      this.#report(thrown);
     }
   }
 
-  /** Returns true if the other cluster has everything that existed when the check began. */
-  async #check(kind: CheckKind): Promise<boolean> {
-    const { store, view, id } = this.#node;
+  /** Never rejects. After `FULL_ATTEMPTS_MAX`, the next frequent check continues it. */
+  async #checkAll(): Promise<void> {
+    this.#isCheckingAll = true;
+    for (let attempt = 0; attempt < FULL_ATTEMPTS_MAX && this.#checksLeft <= 0; attempt++) {
+      if (attempt > 0) await this.#node.clock.sleep(AGAIN_MS * attempt);
+      // Data that arrives before this node is its replica would be skipped permanently, and its old replicas are gone
+      // by then.
+      if (this.#isStopped || this.#node.view.isChanging) break;
+      try {
+        const done = await this.#check("all");
+        if (done === undefined) continue;
+        // The refused keys were accepted meanwhile, but there may be more than were remembered.
+        if (done.hasMetRefusal && this.#refused.size === 0) break;
+        this.#checksLeft = CHECKS_PER_WHOLE;
+      } catch (thrown) {
+        this.#report(thrown);
+      }
+    }
+    this.#isCheckingAll = false;
+  }
+
+  #report(thrown: unknown): void {
+    this.counters.failed++;
+    const isExpected = thrown instanceof FarFailure || thrown instanceof DecodeError;
+    const fields = { bucket: this.#far.bucket, reason: messageOf(thrown) };
+    if (isExpected || this.#isStopped) this.#node.logger.debug("link_check_ended", fields);
+    else this.#node.warnings.warn("link_check_failed", fields);
+    this.#node.store.reportDamage(thrown);
+  }
+
+  /** Returns the check if it is complete: the other cluster has everything that existed when it began. */
+  async #check(kind: CheckKind): Promise<CheckProgress | undefined> {
+    const { view, id } = this.#node;
     const cluster = this.#far.greeting?.cluster;
-    if (!this.#far.isUp || cluster === undefined || !view.isServing(id)) return false;
+    if (!this.#far.isUp || cluster === undefined || !view.isServing(id)) return undefined;
+    const progress = this.#continued(kind) ?? (await this.#begin(kind));
+    for (let { range } = progress; range !== undefined; { range } = progress) {
+      await this.#checkPage(kind, progress, range);
+      if (this.#isStopped) return undefined;
+    }
+    if (!progress.endAttempt()) return undefined;
+    this.#unfinished.delete(kind);
+    const { since, reached, beganMs } = progress;
+    this.counters.checks++;
+    this.checkedMs = Math.max(this.checkedMs, beganMs);
+    this.#stream.checked(beganMs);
+    if (kind === "all" && progress.hasMetRefusal) return progress;
+    // If only internal entries of the node have changed, scanning them again is cheap.
+    const isNews = since === 0 || progress.hasOffered;
+    if (isNews || reached - since > OWN_ENTRIES_MAX)
+      await this.#cursors.move(kind, since, reached, cluster);
+    return progress;
+  }
+
+  #continued(kind: CheckKind): CheckProgress | undefined {
+    const { store, clock, config } = this.#node;
+    const progress = this.#unfinished.get(kind);
+    // An audit may have become due, and after damage the store may have restarted its sequence numbers.
+    if (progress?.since !== this.#cursors.at(kind) || progress.reached > store.lastSequence)
+      return undefined;
+    const everyMs = config.linkCheckMs * (kind === "all" ? CHECKS_PER_WHOLE : 1);
+    return progress.isWorthContinuing(clock.monoMs(), everyMs) ? progress : undefined;
+  }
+
+  async #begin(kind: CheckKind): Promise<CheckProgress> {
+    const { store } = this.#node;
     const beganMs = this.#node.nowMs();
     const reached = store.lastSequence;
     await store.whenComplete(reached);
-    const since = this.#cursors.at(kind);
-    let isWhole = true;
-    let after: Uint8Array = EMPTY_BYTES;
-    let offered: Offered[] = [];
-    const offeredBefore = this.counters.offered;
+    const progress = new CheckProgress(this.#cursors.at(kind), reached, beganMs);
+    this.#unfinished.set(kind, progress);
+    return progress;
+  }
+
+  /** Scans until it has enough keys for an offer, and offers them. */
+  async #checkPage(kind: CheckKind, progress: CheckProgress, range: CheckRange): Promise<void> {
+    const { clock, work, parameters } = this.#node;
+    const pageStartMs = clock.monoMs();
+    const offered: Offered[] = [];
+    let { after } = range;
     do {
-      const startMs = this.#node.clock.monoMs();
-      const turn = await this.#look(kind, since, reached, after, offered);
+      const startMs = clock.monoMs();
+      const turn = await this.#look(kind, progress, { after, last: range.last }, offered);
       after = turn.after;
-      const isLast = after.length === 0;
-      const workMs = this.#node.clock.monoMs() - startMs;
-      if (offered.length > 0 && (isLast || offered.length + TURN_ENTRIES_MAX > STATES_MAX)) {
-        isWhole = (await this.#offer(offered)) && isWhole;
-        offered = [];
-      }
-      await this.#node.work.pace.rest(workMs, turn.bytes);
-      if (this.#isStopped) return false;
-    } while (after.length > 0);
-    if (!isWhole) return false;
-    this.counters.checks++;
-    this.checkedMs = beganMs;
-    this.#stream.checked(beganMs);
-    if (kind === "all" && this.#refused.size > 0) return true;
-    // If only internal entries of the node have changed, scanning them again is cheap.
-    const isNews = since === 0 || this.counters.offered > offeredBefore;
-    if (isNews || reached - since > OWN_ENTRIES_MAX)
-      await this.#cursors.move(kind, reached, cluster);
-    return true;
+      await work.pace.rest(clock.monoMs() - startMs, turn.bytes);
+      if (this.#isStopped) return;
+    } while (after.length > 0 && offered.length <= parameters.linkTurnEntries);
+    progress.hasOffered ||= offered.length > 0;
+    const isDone = offered.length === 0 || (await this.#offer(offered));
+    progress.hasMetRefusal ||= this.#refused.size > 0;
+    if (isDone) progress.finishPage(after, pageStartMs, clock.monoMs());
+    else progress.postponePage(after);
   }
 
   async #offerRefused(): Promise<void> {
@@ -174,20 +231,20 @@ export class LinkCheck {
     return deathOf(record) <= this.#node.nowMs();
   }
 
-  /** One turn of the scan. `after` is the start of the next turn, and is empty at the end. */
+  /** One turn of the scan. `after` is the start of the next turn, and is empty at the end of the range. */
   async #look(
     kind: CheckKind,
-    since: number,
-    reached: number,
-    after: Uint8Array,
+    { since, reached }: CheckProgress,
+    { after, last }: CheckRange,
     offered: Offered[],
   ): Promise<{ readonly after: Uint8Array; readonly bytes: number }> {
-    const { store, buckets } = this.#node;
+    const { store, buckets, parameters } = this.#node;
     const { prefix } = buckets.get(this.#far.bucket);
     using scan = new ChangeScan(store, since, prefix, after);
     let bytes = 0;
     for (let entries = 0; await scan.hasEntry(); entries++) {
-      if (entries >= TURN_ENTRIES_MAX || bytes >= TURN_BYTES_MAX)
+      if (last.length > 0 && compareBytes(scan.key, last) > 0) break;
+      if (entries >= parameters.linkTurnEntries || bytes >= TURN_BYTES_MAX)
         return { after: scan.passed, bytes };
       bytes += scan.key.length + scan.valueLength;
       // Later entries may not be on disk yet, and the next check finds them.

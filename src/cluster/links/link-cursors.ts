@@ -5,8 +5,9 @@
  *
  * The entry is kept in the store to which it refers, so it is lost or restored with that store, and is never ahead of
  * it. It belongs to the properties that were set at `since`. When the properties are set again, the checks restart from
- * the beginning. They also restart periodically (`wholeDueMs`).
+ * the beginning. The full check also restarts periodically (`wholeDueMs`).
  */
+import { OneByOne } from "../../base/concurrency/one-by-one.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../local/keyspace/own-table.ts";
 import { ownEntry } from "../local/keyspace/replica-store.ts";
@@ -51,6 +52,7 @@ export class LinkCursors {
   readonly #node: NodeParts;
   readonly #bucket: string;
   readonly #key: Uint8Array;
+  readonly #moves = new OneByOne();
   #now: Cursors | undefined;
 
   constructor(node: NodeParts, bucket: string, link: string) {
@@ -87,26 +89,33 @@ export class LinkCursors {
   /** The check has to scan all entries above this sequence. */
   at(kind: CheckKind): number {
     const { store } = this.#node;
-    if (this.#now === undefined || this.#now.wholeDueMs < this.#node.nowMs()) return 0;
+    if (this.#now === undefined) return 0;
+    if (kind === "all" && this.#now.wholeDueMs < this.#node.nowMs()) return 0;
     // After damage, the store may have restarted its sequence numbers.
     return this.#now[kind] > store.lastSequence ? 0 : this.#now[kind];
   }
 
-  /** Settles when the cursor is on disk. */
-  async move(kind: CheckKind, to: number, cluster: Uint8Array): Promise<void> {
+  /**
+   * Settles when the cursor is on disk. The two kinds share an entry, so their moves take turns.
+   *
+   * @param from the sequence above which the check has scanned
+   */
+  move(kind: CheckKind, from: number, to: number, cluster: Uint8Array): Promise<void> {
+    return this.#moves.run(() => this.#write(kind, from, to, cluster));
+  }
+
+  async #write(kind: CheckKind, from: number, to: number, cluster: Uint8Array): Promise<void> {
     const { buckets } = this.#node;
     const { random } = this.#node.ports;
     const nowMs = this.#node.nowMs();
     const since = buckets.stampOf(this.#bucket);
-    const isWhole = this.at(kind) === 0;
     const before = this.#now ?? { first: 0, all: 0, wholeDueMs: 0 };
+    const isAudit = kind === "all" && from === 0 && before.wholeDueMs < nowMs;
     const wholeDueMs =
-      isWhole && before.wholeDueMs < nowMs
+      isAudit || this.#now === undefined
         ? nowMs + WHOLE_EVERY_MS + Math.floor((WHOLE_SPREAD_MS * random.u32()) / 2 ** 32)
         : before.wholeDueMs;
-    // The other kind of check has not scanned from the beginning yet.
-    const rest = wholeDueMs === before.wholeDueMs ? before : { first: 0, all: 0 };
-    const now = { ...rest, cluster, since, wholeDueMs, [kind]: to };
+    const now = { ...before, cluster, since, wholeDueMs, [kind]: to };
     await this.#node.store.apply(new WriteBatch().put(this.#key, CURSORS.encode(now)));
     this.#now = now;
   }

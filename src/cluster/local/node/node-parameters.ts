@@ -17,6 +17,8 @@ export const NODE_PARAMETERS = {
   handoffPageHints: 128,
   /** The tickets of large values that the sweep reads at once. */
   sweepPageTickets: 1000,
+  /** The entries that the check of a link scans in one turn. It offers up to twice as many, and 1,024 fit a message. */
+  linkTurnEntries: 512,
   /** The protocol version that gossip announces. The other members use no later capability beside this node. */
   announcedVersion: VERSIONS.max,
 };
