@@ -27,6 +27,8 @@
  *   of a member that is passed over, so its report of that layout does not count, even if a removal ends its excuse.
  * - An absent node that has synced the version that passed over it is waited for again. It then counts for the majority
  *   that permits another absence, and the two could form a read quorum in a layout that has retired without it.
+ * - A layout retires without an absent node only when the others have acknowledged the version that passed over it.
+ *   Until then some of them do not fence it, and would serve its reads under that layout.
  */
 import { assert } from "../base/assert.ts";
 import type { Layout } from "./layout.ts";
@@ -131,7 +133,10 @@ export class LayoutTrackers {
 
   /** The oldest layout that any node needs. Older ones may retire. */
   oldestNeeded(): Layout {
-    return this.newestAmong(this.least("syncAck"));
+    let confirmed = this.least("syncAck");
+    for (const [node, { passedOverIn }] of this.excuses)
+      if (this.ackedByAll() < passedOverIn) confirmed = Math.min(confirmed, this.of(node).syncAck);
+    return this.newestAmong(confirmed);
   }
 
   private least(tracker: Tracker): number {

@@ -57,4 +57,10 @@ export const ABSENCES: readonly PlantedBug[] = [
     ["ring/absences.test.ts", "a member that has handed over is waited for again"],
     ["ring/layout-trackers", "|| reached.sync >=", '|| tracker === "sync" && reached.sync >='],
   ),
+  bugOfTest(
+    "layout-retires-before-fence",
+    "A layout retires without an absent member, whose reads some replicas still serve.",
+    ["ring/absences.test.ts", "only when all others fence it"],
+    ["ring/layout-trackers", "this.ackedByAll() < passedOverIn", "false"],
+  ),
 ];

@@ -81,6 +81,21 @@ test("a member that has handed over is waited for again, until it confirms or is
   expect([both.readLayout.version, oldest(both)]).toEqual([2, 1]);
   expect(both.trackers.behind("syncAck", 2)).toEqual([away]);
   expect([both.absences.has(away), both.isStale(away)]).toEqual([true, true]);
-  expect(oldest(both.report(away, { syncAck: 2 }))).toBe(2);
-  expect(oldest(passOver(both, away))).toBe(2);
+  expect(oldest(both.report(away, { ack: 3 }))).toBe(1);
+  expect(oldest(both.report(away, { ack: 3, syncAck: 2 }))).toBe(2);
+  const again = passOver(both, away).report(second, { ack: 4 });
+  expect(oldest(reported(again, rest, { ack: 4, sync: 2, syncAck: 2 }))).toBe(2);
+});
+
+test("a layout retires without an absent member only when all others fence it", () => {
+  const confirmed = reported(start.withLayout(layout), [second, ...rest]);
+  const waiting = confirmed.report(away, { ack: 2, sync: 2, syncAck: 1 });
+  const absence = { id: away, version: 3, partitions: [1] };
+  const passedOver = waiting.withLayout(waiting.nextAs(layout), [], [absence]);
+  const known = reported(passedOver, rest, { ...ALL_STEPS, ack: 3 });
+  expect(waiting.isStale(away)).toBe(false);
+  expect(known.retired()).toBe(known);
+  // Otherwise the members would vote again and again.
+  expect(known.trackers.behind("syncAck", 3)).not.toContain(away);
+  expect(known.report(second, { ack: 3 }).retired().layouts[0]!.version).toBe(2);
 });
