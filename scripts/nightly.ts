@@ -1,7 +1,8 @@
 /**
  * `bun run nightly`: everything that is too long, or too new in its seeds, for `.ci/run`.
  *
- *   --for 2h          the time for fresh seeds of the simulator; fuzzing and the nemesis each get a tenth as much
+ *   --for 2h          the time for fresh seeds of the simulator; the layout model, fuzzing and the nemesis each get a
+ *                     tenth as much
  *   --only A,B        these steps only            --seed N    the seed of all other steps, instead of a fresh one
  *
  * The simulations run in virtual time, so they take whatever CPU time the real processes beside them leave. Each step

@@ -1,7 +1,8 @@
 /**
  * `bun run sim:long`: fresh seeds for an hour, in two processes. Half of the time is divided among all scenes
  * (`test/planted/scenes.ts`), each of which finishes at least one seed. The other half goes to `hutch sim`, which is
- * compiled ahead of time for it, and gets all further options.
+ * compiled ahead of time for it, and gets all further options. The model of layout changes (`layout-model.ts`) runs
+ * first, for an additional tenth of the time.
  *
  *   bun run sim:long --for 8h --keep-going --shrink
  */
@@ -14,6 +15,7 @@ import { buildExecutable } from "../builds/build-executable.ts";
 import { inParallel } from "../in-parallel.ts";
 
 const SEEDS_END = 2 ** 30;
+const LAYOUT_MODEL = join(import.meta.dir, "layout-model.ts");
 const COMPILED = join(import.meta.dir, "..", "..", "build", "sim", "hutch");
 
 const given = process.argv.slice(2);
@@ -31,7 +33,10 @@ if (totalMs === undefined || !Number.isInteger(jobs) || jobs < 1) {
 
 const sceneNames = [...(await loadScenes()).keys()];
 const limitMs = (totalMs / 2) * Math.min(1, jobs / sceneNames.length);
-let isBroken = false;
+const model = Bun.spawn([process.execPath, LAYOUT_MODEL, "--for", `${Math.ceil(totalMs / 10)}ms`], {
+  stdio: ["ignore", "inherit", "inherit"],
+});
+let isBroken = (await model.exited) !== 0;
 const isOver = (): boolean => isBroken && values["keep-going"] !== true;
 
 await inParallel(sceneNames, jobs, async (run) => {

@@ -1,6 +1,9 @@
-/** Mistakes in passing over the members that are down during a layout change. */
+/** Mistakes in passing over the members that are down, and those that the model of layout changes has to find. */
 import type { PlantedBug } from "./bugs.ts";
 import { bugOfTest } from "./one-edit.ts";
+
+const MODEL = ["ring/layout-model.test.ts", "the invariants of layout changes hold"] as const;
+const MANAGER = "cluster/membership/layout/layout-manager";
 
 export const ABSENCES: readonly PlantedBug[] = [
   {
@@ -62,5 +65,23 @@ export const ABSENCES: readonly PlantedBug[] = [
     "A layout retires without an absent member, whose reads some replicas still serve.",
     ["ring/absences.test.ts", "only when all others fence it"],
     ["ring/layout-trackers", "this.ackedByAll() < passedOverIn", "false"],
+  ),
+  bugOfTest(
+    "model-skipped-layout-is-read",
+    "Reads move to a layout that a handover has skipped.",
+    MODEL,
+    [MANAGER, "!this.current.trackers.maySync(self)", "false"],
+  ),
+  bugOfTest(
+    "model-absent-member-waits-for-founder",
+    "A returning member stays fenced while a founding member has synced no layout.",
+    MODEL,
+    [MANAGER, "Math.max(known, current.readLayout.version)", "known"],
+  ),
+  bugOfTest(
+    "model-layout-retires-with-last-copies",
+    "A former replica drops a key whose only new replica was removed.",
+    MODEL,
+    [MANAGER, "sync < version && this.mayHoldLastCopies", "false"],
   ),
 ];

@@ -160,7 +160,7 @@ export function importComplaints(source: SourceText): string[] {
 }
 
 /** The suites that `scripts/searches` runs with further seeds. */
-const SEARCHED_SUITES = /^test\/(?:fuzz|planted|simulator\/metamorphic)\//;
+const SEARCHED_SUITES = /^test\/(?:fuzz|planted|ring\/model|simulator\/metamorphic)\//;
 
 /** Imports of tests, benches or scripts by the harness, and imports of other test code by benches and scripts. */
 export function harnessComplaints(source: SourceText): string[] {

@@ -34,7 +34,6 @@ import { WriteBatch } from "../../../storage/store.ts";
 import type { AntiEntropy } from "../../repair/anti-entropy/anti-entropy.ts";
 import { holdsPartition } from "../../repair/anti-entropy/held-trees.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { handoverTargets } from "../../local/view/handover-targets.ts";
 import { handOverTerms } from "../../keys/strong/hand-over-terms.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
 import type { ReplicaCount } from "../../local/buckets/replica-count.ts";
@@ -43,6 +42,7 @@ import { PartitionScan, boundsIn, whenPageCached } from "../../local/keyspace/pa
 import type { ScannedEntry } from "../../peers/peer-messages.ts";
 import { type Push, Shipments } from "../shipping/shipments.ts";
 import { handOverAttempts } from "./hand-over-attempts.ts";
+import { handoverPlan } from "./handover-plan.ts";
 import { StrandedRecords } from "./stranded-records.ts";
 
 /** Concurrent pushes. A push spends most of its time waiting for a remote disk. */
@@ -153,16 +153,7 @@ export class Handover {
   }
 
   private plan(): Push[] {
-    const { view, id } = this.node;
-    const { copies } = this.node.cluster;
-    const pushes = new Map<string, Push>();
-    for (const n of copies.all())
-      for (const partition of view.held(n)) {
-        const isFirst = view.owners(partition, n).find((node) => view.isUp(node)) === id;
-        for (const target of handoverTargets(view, partition, n))
-          if (target !== id) pushes.set(`${partition}/${target}`, { partition, target, isFirst });
-      }
-    return [...pushes.values()];
+    return handoverPlan(this.node.view, this.node.cluster.copies.all());
   }
 
   private async pushAll(pushes: readonly Push[], mayContinue: () => boolean): Promise<boolean> {
