@@ -3,6 +3,7 @@ import type { PlantedBug } from "./bugs.ts";
 
 const TRIMMER = "cluster/repair/tombstones/trimmer.ts";
 const SWEEP = "cluster/repair/tombstones/expiry-sweep.ts";
+const SENDER = "cluster/repair/tombstones/trimmed-keys.ts";
 const EXPIRED = "causality/expired.ts";
 
 const bug = (
@@ -11,6 +12,11 @@ const bug = (
   scenario: string,
   ...edits: PlantedBug["edits"]
 ): PlantedBug => ({ name, what, foundBy: "trimming", scenario, edits });
+
+const together = (...about: Parameters<typeof bug>): PlantedBug => ({
+  ...bug(...about),
+  foundBy: "trimming together",
+});
 
 export const TRIMMING: readonly PlantedBug[] = [
   bug(
@@ -80,6 +86,59 @@ export const TRIMMING: readonly PlantedBug[] = [
       file: EXPIRED,
       find: "isMarked(payload) ?",
       replace: "false ?",
+    },
+  ),
+  together(
+    "each-replica-trims-alone",
+    "A replica keeps its trimmed records to itself.",
+    "afterOrderlyRestarts",
+    { file: SWEEP, find: "this.trimmed.add(changed[changedCount]!);", replace: "" },
+  ),
+  together(
+    "trimmed-keys-not-kept",
+    "A replica that was away does not get the records that were trimmed meanwhile.",
+    "afterAnOutage",
+    { file: SENDER, find: "this.#waitingBytes < WAITING_BYTES_MAX ||", replace: "" },
+  ),
+  together(
+    "trimmed-page-not-repeated",
+    "A page of trimmed records is lost with its request.",
+    "afterALostPage",
+    {
+      file: SENDER,
+      find: "for (const { internalKey } of merges) this.#keep(backlog, internalKey);",
+      replace: "",
+    },
+  ),
+  together(
+    "trimmed-page-for-a-release",
+    "A member that knows no pages is sent one.",
+    "besideAMemberWithoutPages",
+    { file: SENDER, find: 'lacks(cluster.versions.of(replica), "keyPages")', replace: "false" },
+  ),
+  together(
+    "trimmed-by-a-confirmed-clock",
+    "A wall clock that a majority confirms decides that a value has expired.",
+    "all clocks step while stopped",
+    {
+      file: TRIMMER,
+      find: "unprovenMs(payload) <= 0",
+      replace: "node.time.trusted.isVerified || unprovenMs(payload) <= 0",
+    },
+  ),
+  together(
+    "lifetime-by-the-wall-clock",
+    "The time for which a record was held includes the steps of the wall clock.",
+    "most clocks step while running",
+    {
+      file: "cluster/repair/tombstones/quiet-mark.ts",
+      find: "const monoMs = clock.monoMs();",
+      replace: "const monoMs = clock.wallMs();",
+    },
+    {
+      file: "cluster/repair/tombstones/quiet-mark.ts",
+      find: "this.#node.clock.monoMs() - first",
+      replace: "this.#node.clock.wallMs() - first",
     },
   ),
   {

@@ -7,22 +7,22 @@ import { announceRelease } from "../../support/announce-release.ts";
 import { MIB, NOTICE_MS, OutageCluster } from "../../support/outage-cluster.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
-const PAGE = "expired ".repeat(300);
-const LIVE = "lasting ".repeat(300);
-const KINDS = ["plain", "latest", "strong"];
-const FLAGS = { gcDelayMs: "1h", hintTtlMs: "30m", hintWindowMs: "30m" };
+export const PAGE = "expired ".repeat(300);
+export const LIVE = "lasting ".repeat(300);
+export const KINDS = ["plain", "latest", "strong"];
+export const FLAGS = { gcDelayMs: "1h", hintTtlMs: "30m", hintWindowMs: "30m" };
 const SHORT = { "X-TTL": "2" };
 /** The TTL, drift-max, and a few looks. */
-const TRIMMED_MS = 7000;
+export const TRIMMED_MS = 7000;
 
-function check(isSo: boolean, otherwise: string): void {
+export function check(isSo: boolean, otherwise: string): void {
   if (!isSo) throw new Error(otherwise);
 }
 
-/** The entries of any kind that contain the text, on all running nodes. */
-function copiesOf(cluster: SimCluster, text = PAGE): number {
+/** The entries of any kind that contain the text, on those of the nodes that run. */
+export function copiesOf(cluster: SimCluster, text = PAGE, nodes = cluster.present): number {
   let count = 0;
-  for (const index of cluster.present.filter((node) => cluster.isStarted(node))) {
+  for (const index of nodes.filter((node) => cluster.isStarted(node))) {
     using snapshot = cluster.node(index).inside.store.snapshot();
     const entries = snapshot.iterator();
     for (entries.seek(new Uint8Array()); entries.isValid; entries.next())

@@ -1,6 +1,7 @@
 /**
  * Keeps the index by expiry, and visits each of its entries when it is `drift-max` old. The visit trims the record if
  * that is safe (`trimmer.ts`), and otherwise announces its expiry if the bucket has events (`expiry-events.ts`).
+ * The other replicas get each trimmed record (`trimmed-keys.ts`).
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { CorruptionError, attempt, messageOf } from "../../../base/errors.ts";
@@ -22,6 +23,7 @@ import type { RecordObserver } from "../../local/replica/record-writer.ts";
 import { announceExpiry, dueByMs, eventAtMs } from "../../local/node/expiry-events.ts";
 import { ExpiredSearch } from "./expired-search.ts";
 import type { QuietMark } from "./quiet-mark.ts";
+import { TrimmedKeys } from "./trimmed-keys.ts";
 import { Trimmer } from "./trimmer.ts";
 
 const LOOK_MS = 1000;
@@ -34,6 +36,7 @@ const SEARCH_REST_FACTOR = 4;
 
 export class ExpirySweep implements RecordObserver {
   readonly trimmer: Trimmer;
+  readonly trimmed: TrimmedKeys;
   readonly looks: Routine;
   readonly #node: LocalNode;
   readonly #ages: QuietMark;
@@ -49,6 +52,7 @@ export class ExpirySweep implements RecordObserver {
     this.#node = node;
     this.#ages = ages;
     this.trimmer = new Trimmer(node, ages);
+    this.trimmed = new TrimmedKeys(node, () => this.looks.isStopped);
     this.looks = new Routine(node.clock, LOOK_MS, () => this.#look());
   }
 
@@ -75,6 +79,7 @@ export class ExpirySweep implements RecordObserver {
     if (this.#lookCount++ % LOOKS_PER_PASS === 0) this.#doneMs = 0;
     this.#ages.note().catch((thrown: unknown) => store.reportDamage(thrown));
     try {
+      await this.trimmed.send();
       await this.#sweep();
       await this.#searchWhileFull();
       this.#isFailing = false;
@@ -139,6 +144,7 @@ export class ExpirySweep implements RecordObserver {
       due.splice(0, doneCount);
       this.#sliceKeys = 2 * doneCount;
     }
+    await this.trimmed.send();
   }
 
   /** Fills `due`, and returns the position of the next page. */
@@ -187,6 +193,8 @@ export class ExpirySweep implements RecordObserver {
     const changedCount = changed.length;
     const bytes = this.trimmer.trim(batch, due.key, expiredByMs, changed);
     const isStoredAgain = changed.length > changedCount;
-    return isStoredAgain ? bytes : bytes + announceExpiry(this.#node, batch, due, changed);
+    if (!isStoredAgain) return bytes + announceExpiry(this.#node, batch, due, changed);
+    this.trimmed.add(changed[changedCount]!);
+    return bytes;
   }
 }

@@ -111,6 +111,12 @@ export class Tombstones implements Mechanism {
       "Trimming of expired values",
       () => this.expiries.trimmer.counters,
     );
+    defineCounters(
+      metrics,
+      "trim",
+      "Trimmed records for other replicas",
+      () => this.expiries.trimmed.counters,
+    );
     defineCounters(metrics, "suspect", about, () => suspects.counters);
     metrics.gauge(
       "hutch_suspects_held",

@@ -3,7 +3,8 @@
  * (docs/decisions/tombstones.md#trimming).
  *
  * Invariant: a value is trimmed only if it expired `drift-max` ago by the wall clock, and this process has held it for
- * its whole lifetime by the monotonic clock. One wrong wall clock therefore destroys no live value.
+ * its whole lifetime by the monotonic clock. A wrong wall clock therefore destroys no live value, even if all nodes
+ * share it.
  *
  * Trimming changes no version vector, ETag, fencing token or order of writes. A node that refuses puts also trims
  * values from 32 bytes, because collection may be waiting for that node.
