@@ -10,7 +10,6 @@ import { type DrawOptions, GC_DELAY_MS, type Outline, drawOutline } from "./draw
 import { drawCounter } from "./features/counting.ts";
 import {
   AFTER_FULL_DISKS,
-  BOUND_NAMES,
   type Change,
   type ChangeKind,
   FIREWALL_RULES,
@@ -19,6 +18,8 @@ import {
   PLAN_FORMAT,
   type Plan,
   SECOND_EVENTS,
+  UPKEEP_BOUND_NAMES,
+  WORKLOAD_BOUND_NAMES,
 } from "./plan.ts";
 
 export type { DrawOptions };
@@ -35,6 +36,7 @@ const NODES_MAX = 6;
 /** More than any client reaches. */
 const ROUNDS_MAX = 100_000;
 const SMALL_BOUNDS = [1, 2, 5];
+const UPKEEP_BOUND_CHANCE = 0.3;
 /** Many partitions cost real time, so they are rare. */
 const PARTITION_COUNTS = ["16", "16", "16", "32", "64", "256"];
 /** The least that the relations of the settings allow. */
@@ -93,11 +95,22 @@ function drawWorkloads(
   prng: Prng,
   names: readonly FeatureName[],
 ): Pick<Plan, "features" | "parameters"> {
-  const bounds = BOUND_NAMES.filter(() => prng.chance(0.5));
+  const bounds = WORKLOAD_BOUND_NAMES.filter(() => prng.chance(0.5));
   return {
     features: names.map((name) => ({ name, roundsMax: ROUNDS_MAX, chance: `${prng.u32()}` })),
-    parameters: Object.fromEntries(bounds.map((name) => [name, prng.pick(SMALL_BOUNDS)])),
+    parameters: {
+      ...Object.fromEntries(bounds.map((name) => [name, prng.pick(SMALL_BOUNDS)])),
+      ...drawUpkeepBounds(prng.fork("upkeep")),
+    },
   };
+}
+
+function drawUpkeepBounds(prng: Prng): Plan["parameters"] {
+  const bounds = UPKEEP_BOUND_NAMES.flatMap((name) => {
+    const own = prng.fork(name);
+    return own.chance(UPKEEP_BOUND_CHANCE) ? [[name, own.pick(SMALL_BOUNDS)] as const] : [];
+  });
+  return Object.fromEntries(bounds);
 }
 
 function drawChanges(prng: Prng, outline: Outline): Change[] {

@@ -318,13 +318,29 @@ const fullDisksSchema = z.strictObject({
   after: z.enum(AFTER_FULL_DISKS),
 });
 
-export const BOUND_NAMES = [
+/** These are drawn from the stream of the workloads, so another name here would change the plan of every seed. */
+export const WORKLOAD_BOUND_NAMES = [
   "deletionPageKeys",
   "pointPageKeys",
   "watchQueueKeys",
   "expiryPageKeys",
   "handoffPageHints",
 ] as const;
+/** Each of these is drawn from a stream of its own. */
+export const UPKEEP_BOUND_NAMES = [
+  "sweepPageTickets",
+  "linkTurnEntries",
+  "linkRefusedKeys",
+  "rootsPageTrees",
+  "comparePageEntries",
+  "exchangePageRecords",
+  "mergeSliceRecords",
+  "rebuildSliceKeys",
+  "healPageKeys",
+  "resendPassKeys",
+  "hintingPageKeys",
+] as const;
+export const BOUND_NAMES = [...WORKLOAD_BOUND_NAMES, ...UPKEEP_BOUND_NAMES] as const;
 
 export const planSchema = z.strictObject({
   format: z.literal(PLAN_FORMAT),

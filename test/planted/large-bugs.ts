@@ -141,4 +141,10 @@ export const LARGE: readonly PlantedBug[] = [
     ["storage/descriptors.test.ts", "once a minute"],
     ["storage/table-set", "new RepeatedWarnings(ports)", "ports.logger as never"],
   ),
+  bugOfTest(
+    "plans-keep-upkeep-bounds",
+    "No plan shrinks the pages of the sweep or of repair, so that no run reaches a second page.",
+    ["simulator/runs/features.test.ts", "the seeds draw every workload"],
+    ["simulator/draw-plan", '...drawUpkeepBounds(prng.fork("upkeep")),', ""],
+  ),
 ];

@@ -49,8 +49,6 @@ const AGAIN_MS = 1000;
 const FULL_ATTEMPTS_MAX = 5;
 /** The cursor moves after this many entries, even if none of them is a key of the bucket. */
 const OWN_ENTRIES_MAX = 4096;
-/** The number of refused keys that are remembered. Further ones are found again when these are accepted or deleted. */
-const REFUSED_KEYS_MAX = 100;
 
 export class LinkCheck {
   readonly counters = { offered: 0, sent: 0, refused: 0, checks: 0, failed: 0 };
@@ -323,7 +321,7 @@ export class LinkCheck {
       if (outcomes[at] !== "refused") this.counters.sent++;
       else if (!this.#refused.has(hex(key))) {
         refused++;
-        if (this.#refused.size < REFUSED_KEYS_MAX && !this.#isDead(record))
+        if (this.#refused.size < this.#node.parameters.linkRefusedKeys && !this.#isDead(record))
           this.#refused.set(hex(key), key);
       }
     }

@@ -1,5 +1,8 @@
 /** The plans of `hutch sim`, whose workloads compose (src/simulator/features). */
 import { expect, test } from "bun:test";
+import { STATES_MAX } from "../../../src/cluster/links/link-messages.ts";
+import { NODE_PARAMETERS } from "../../../src/cluster/local/node/node-parameters.ts";
+import { RECORDS_MAX, ROOTS_MAX } from "../../../src/cluster/repair/anti-entropy/exchange-codec.ts";
 import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { drawPlan } from "../../../src/simulator/draw-plan.ts";
 import {
@@ -37,6 +40,26 @@ test("the seeds draw every workload, change, fault, bound and placement, and a s
   expect(plans.map(({ olderProtocol }) => olderProtocol)).toContain(VERSIONS.max - 1);
   expect(plans.flatMap(namesOf).length / plans.length).toBeWithin(2, 3);
   for (const plan of plans.slice(0, 10)) expect(readPlan(writePlan(plan))).toEqual(plan);
+});
+
+test("a plan can shrink every bound of a node, and the default pages fit their messages", () => {
+  const { announcedVersion: _, ...bounds } = NODE_PARAMETERS;
+  expect(BOUND_NAMES.toSorted()).toEqual(Object.keys(bounds).toSorted());
+  expect(bounds.rootsPageTrees).toBeLessThanOrEqual(ROOTS_MAX);
+  expect(bounds.exchangePageRecords).toBeLessThanOrEqual(RECORDS_MAX);
+  expect(2 * bounds.linkTurnEntries).toBeLessThanOrEqual(STATES_MAX);
+});
+
+test("large values and a link hold with every bound at 1", () => {
+  const options = {
+    features: ["large", "links"],
+    nodes: 3,
+    durationMs: 4000,
+    changes: [],
+  } as const;
+  const plan = drawPlan(1, { ...options, faults: ["crash"] });
+  const parameters = Object.fromEntries(BOUND_NAMES.map((name) => [name, 1]));
+  expect(runPlan({ ...plan, parameters }).story).toBe("");
 });
 
 test("a workload file runs alone, unless features are named too", () => {

@@ -20,7 +20,7 @@ import type { NodeId } from "../../../gossip/member.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { type Topics, isExpected } from "../../peers/topics.ts";
 import { ExchangeCalls, type ExchangeOptions, type ExchangeResult } from "./exchange-calls.ts";
-import { ROOTS, ROOTS_MAX, type RootReply, type TreeId, rootVerdicts } from "./exchange-codec.ts";
+import { ROOTS, type RootReply, type TreeId, rootVerdicts } from "./exchange-codec.ts";
 import { ExchangeAnswers } from "./exchange-answers.ts";
 import { ExchangeSide } from "./exchange-side.ts";
 import {
@@ -185,9 +185,10 @@ export class AntiEntropy implements Mechanism {
         !(isScheduled && isBeingFilled(this.node, peer, tree)),
     );
     round.total += trees.length;
-    for (let i = 0; i < trees.length && !this.isStopped; i += ROOTS_MAX)
+    const { rootsPageTrees } = this.node.parameters;
+    for (let i = 0; i < trees.length && !this.isStopped; i += rootsPageTrees)
       try {
-        const some = trees.slice(i, i + ROOTS_MAX);
+        const some = trees.slice(i, i + rootsPageTrees);
         const replies = await this.compareRoots(peer, some);
         const differing = some.filter((_, at) => isDifference(replies[at]!)); // one for each tree
         round.done += some.length - differing.length;
@@ -278,9 +279,10 @@ export class AntiEntropy implements Mechanism {
     const isTrusted = (): boolean =>
       trees.every(({ partition }) => this.trees.isTrusted(partition));
     let isComplete = isTrusted();
-    for (let i = 0; i < trees.length && isComplete; i += ROOTS_MAX)
+    const { rootsPageTrees } = this.node.parameters;
+    for (let i = 0; i < trees.length && isComplete; i += rootsPageTrees)
       try {
-        const some = trees.slice(i, i + ROOTS_MAX);
+        const some = trees.slice(i, i + rootsPageTrees);
         const replies = await this.compareRoots(target, some);
         const unequal = some.filter((_, at) => replies[at] !== "equal");
         await forEachConcurrently(EXCHANGES_MAX, unequal, async (tree) => {

@@ -1,7 +1,7 @@
 /**
  * The responder of a Merkle exchange: the topics `roots`, `hashes`, `compare` and `store` (`exchange-codec.ts`). It is
  * stateless, so an exchange may be interrupted and resumed anywhere. Every request is bounded: `compare` scans at most
- * `VISITS_MAX` entries, returns at most `RECORD_BYTES_MAX` of records, uses half of the caller's timeout, and reports
+ * `comparePageEntries`, returns at most `RECORD_BYTES_MAX` of records, uses half of the caller's timeout, and reports
  * how far it got.
  *
  * A record is reported as present only once it is durable, because the caller may be about to drop its own.
@@ -33,8 +33,6 @@ import type { Answerer } from "../../peers/topics.ts";
 import { Slices } from "../../peers/pacing/slices.ts";
 import { TreeScan } from "./tree-scan.ts";
 
-/** The maximum number of entries that one request scans. */
-export const VISITS_MAX = 65_536;
 /** The maximum number of concurrent comparisons. More are refused with `overloaded`. */
 const COMPARES_MAX = 16;
 /** The fraction of the caller's timeout that processing may take. The rest is for the network. */
@@ -115,9 +113,10 @@ export class ExchangeAnswers {
   ): Promise<CompareReply> {
     const { clock } = this.side.node;
     const { pace } = this.side.node.work;
+    const { comparePageEntries, exchangePageRecords } = this.side.node.parameters;
     const deadlineMs = clock.monoMs() + budgetMs * BUDGET_SHARE;
     const asked = new CallerHashes(message.hashes);
-    const page = new RecordPage();
+    const page = new RecordPage(exchangePageRecords);
     const slices = new Slices(clock, pace);
     const { lower, upper, leaves } = message;
     const range = { lower, upper: upper.length === 0 ? undefined : upper };
@@ -125,7 +124,7 @@ export class ExchangeAnswers {
     let sequenceMax = 0;
     for (let visits = 0; await scan.hasEntry(); scan.next(), visits++) {
       const isLate = visits > 0 && clock.monoMs() >= deadlineMs;
-      if (isLate || visits >= VISITS_MAX || !this.look(scan, asked, page, message)) break;
+      if (isLate || visits >= comparePageEntries || !this.look(scan, asked, page, message)) break;
       if (scan.sequence > sequenceMax) sequenceMax = scan.sequence;
       const rest = slices.add(scan.valueLength);
       if (rest !== undefined) await rest;

@@ -254,11 +254,16 @@ export const storeReply = (recordCount: number): Message<StoreReply> =>
 export class RecordPage {
   readonly records: ScannedEntry[] = [];
   private bytes = 0;
+  private readonly recordsMax: number;
+
+  constructor(recordsMax = RECORDS_MAX) {
+    this.recordsMax = recordsMax;
+  }
 
   hasRoomFor(key: Uint8Array, record: Uint8Array): boolean {
     if (this.records.length === 0) return true;
     const bytes = this.bytes + key.length + record.length;
-    return this.records.length < RECORDS_MAX && bytes <= RECORD_BYTES_MAX;
+    return this.records.length < this.recordsMax && bytes <= RECORD_BYTES_MAX;
   }
 
   add(key: Uint8Array, record: Uint8Array): void {

@@ -25,8 +25,7 @@ import type { ScannedEntry } from "../../peers/peer-messages.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
 import { mayGoWithout, purposeOfMissed } from "../../local/node/disk-reserve.ts";
 
-/** Records and bytes that are merged in one turn of the event loop: about a millisecond. */
-const SLICE_RECORDS_MAX = 128;
+/** The bytes that are merged in one turn of the event loop: about a millisecond. */
 const SLICE_BYTES_MAX = 256 * 1024;
 /** The maximum number of suspect records that are verified concurrently. */
 const SUSPECTS_MAX = 16;
@@ -107,7 +106,7 @@ export class ManyMerge {
   private sliceEnd(start: number): number {
     let end = start;
     let bytes = 0;
-    while (end < this.entries.length && end - start < SLICE_RECORDS_MAX) {
+    while (end < this.entries.length && end - start < this.node.parameters.mergeSliceRecords) {
       bytes += this.entries[end]!.record.length;
       if (bytes > SLICE_BYTES_MAX && end > start) break;
       end++;

@@ -25,10 +25,11 @@ import { PartitionScan, whenPageCached } from "../../local/keyspace/partition-sc
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { Pace } from "../../peers/pacing/pace.ts";
 
-type NodeParts = NodeWith<"identity" | "clock" | "logger" | "store" | "cluster" | "work">;
+type NodeParts = NodeWith<
+  "identity" | "clock" | "logger" | "store" | "cluster" | "work" | "parameters"
+>;
 
 /** The size of one slice: a millisecond or two of work. */
-const SLICE_KEYS = 1024;
 const SLICE_BYTES = 256 * 1024;
 export const RETRY_MS = 30_000;
 /** A terabyte takes three days, and 4.8 TB take the 14 days after which the first trees are old again. */
@@ -272,7 +273,8 @@ class PartitionBuild {
 
   whenSliceCached(): Promise<void> | undefined {
     const range = { lower: this.cursor, upper: undefined };
-    return whenPageCached(this.node.store, this.partition, range, SLICE_KEYS, SLICE_BYTES);
+    const { store, parameters } = this.node;
+    return whenPageCached(store, this.partition, range, parameters.rebuildSliceKeys, SLICE_BYTES);
   }
 
   /** @returns bytes read; throws `CorruptionError` at damage */
@@ -282,7 +284,8 @@ class PartitionBuild {
     // The bucket's factor may have changed since the last slice.
     this.bucket = "";
     let bytes = 0;
-    for (let keys = 0; keys < SLICE_KEYS && bytes < SLICE_BYTES && scan.isInPage; keys++) {
+    const { rebuildSliceKeys } = this.node.parameters;
+    for (let keys = 0; keys < rebuildSliceKeys && bytes < SLICE_BYTES && scan.isInPage; keys++) {
       bytes += scan.key.length + scan.value.length;
       this.add(scan);
       scan.next();

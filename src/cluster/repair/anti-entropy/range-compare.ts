@@ -2,7 +2,7 @@
  * The initiator's side of `compare` and `store`: compares a range of one tree key by key, page by page. Each side scans
  * the range once, however many keys differ.
  *
- *   we list the hashes of our entries from the cursor on     at most `HASHES_MAX`, from at most `VISITS_MAX` entries
+ *   we list the hashes of our entries from the cursor on     at most `HASHES_MAX`, of `comparePageEntries` entries
  *   the peer responds                                     which of them it lacks, our missing records, how far it got
  *   we send what it lacks, merge what it sent                  whole records, so siblings move together
  *   the cursor goes to where the peer got                      and is saved after the transfer, so an interrupted
@@ -17,7 +17,6 @@ import { EMPTY_BYTES, compareBytes } from "../../../base/bytes.ts";
 import { attempt, CorruptionError } from "../../../base/errors.ts";
 import { decodeRecord } from "../../../causality/record.ts";
 import type { Leaves } from "../../../merkle/merkle-exchange.ts";
-import { VISITS_MAX } from "./exchange-answers.ts";
 import { isExpected } from "../../peers/topics.ts";
 import type { ExchangeCalls, ExchangeOptions } from "./exchange-calls.ts";
 import {
@@ -124,8 +123,9 @@ export class RangeCompare {
     return this.scan(cursor, async (scan) => {
       const keys: Uint8Array[] = [];
       const words: number[] = [];
+      const { comparePageEntries } = this.side.node.parameters;
       for (let visits = 0; await scan.hasEntry(); scan.next(), visits++) {
-        if (visits >= VISITS_MAX || keys.length >= HASHES_MAX) break;
+        if (visits >= comparePageEntries || keys.length >= HASHES_MAX) break;
         const rest = this.slices.add(scan.valueLength);
         if (rest !== undefined) await rest;
         if (!scan.isWanted) continue;
@@ -171,7 +171,7 @@ export class RangeCompare {
   /** Covers only the keys that the peer has scanned. */
   private async sendLacking({ keys }: OwnPage, { lacking, reached }: CompareReply): Promise<void> {
     const slices = new Slices(this.side.node.clock, this.side.node.work.pace);
-    let page = new RecordPage();
+    let page = new RecordPage(this.side.node.parameters.exchangePageRecords);
     for (const position of lacking) {
       const key = keys[position]!; // the codec holds positions below the count of hashes
       if (reached.length > 0 && compareBytes(key, reached) >= 0) break;
@@ -179,7 +179,7 @@ export class RangeCompare {
       if (record === undefined) continue;
       if (!page.hasRoomFor(key, record)) {
         await this.sendPage(page);
-        page = new RecordPage();
+        page = new RecordPage(this.side.node.parameters.exchangePageRecords);
       }
       page.add(key, record);
       const rest = slices.add(record.length);
@@ -258,7 +258,7 @@ export class RangeCompare {
   }
 
   private async streamFrom(cursor: Uint8Array): Promise<Uint8Array | undefined> {
-    const page = new RecordPage();
+    const page = new RecordPage(this.side.node.parameters.exchangePageRecords);
     const next = await this.fill(page, cursor);
     await this.startTransfer(async () => {
       await this.sendPage(page);

@@ -42,8 +42,6 @@ import { deathOf } from "../../../causality/retention.ts";
 
 /** The rate to one serving target, from all nodes together. */
 const BYTES_PER_SECOND = 1024 * 1024;
-/** The maximum number of unacknowledged keys in one pass. */
-const PASS_KEYS = 4096;
 /** The pause between pages while new hints are being stored for the target, which shows that it is in trouble. */
 const SUSPEND_MS = 1000;
 const PAUSE_MS = 100;
@@ -366,7 +364,7 @@ export class HintSender {
   private async resendUnacknowledged(): Promise<void> {
     const { node, unacknowledged } = this.shared;
     await Promise.all(this.flights);
-    for (const internalKey of unacknowledged.first(this.target, PASS_KEYS)) {
+    for (const internalKey of unacknowledged.first(this.target, node.parameters.resendPassKeys)) {
       await node.data.whenCached(internalKey, true);
       if (!this.maySend) return;
       const record = currentRecord(node, this.target, internalKey);

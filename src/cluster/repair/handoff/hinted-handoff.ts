@@ -31,7 +31,6 @@ import type { UnacknowledgedKeys } from "./unacknowledged-keys.ts";
 import { hintKey } from "../../local/hints/hint-format.ts";
 
 const LOOK_MS = 1000;
-const CHUNK_KEYS = 128;
 
 /** A target that is up, so that hints may be sent to it. */
 interface Appearance {
@@ -252,7 +251,7 @@ export class HintedHandoff implements Mechanism {
   /** Converts the unacknowledged keys of a target that has gone down into hints. */
   private async hintUnacknowledged(target: NodeId): Promise<void> {
     for (;;) {
-      const keys = this.unacknowledged.first(target, CHUNK_KEYS);
+      const keys = this.unacknowledged.first(target, this.node.parameters.hintingPageKeys);
       if (keys.length === 0 || this.looks.isStopped || this.isUp(target)) return;
       const adding = keys.map(async (internalKey) => {
         await this.node.data.whenCached(internalKey, true, [hintKey(target, internalKey)]);

@@ -47,8 +47,7 @@ import type { Restorer } from "./restorer.ts";
 
 const RETRY_MS = 1000;
 const RETRY_MS_MAX = 60_000;
-/** The limits of one page of surviving entries: keys, and bytes of their values. */
-const SURVIVOR_KEYS_MAX = 128;
+/** The limit for the bytes in one page of surviving entries. */
 const SURVIVOR_BYTES_MAX = 256 * 1024;
 
 /** For operators. Times are Unix ms, 0 for none. */
@@ -307,7 +306,7 @@ export class Healer {
       const extent = { lower: from, upper: range.end };
       await this.store.whenPageCached({
         ...extent,
-        entriesMax: SURVIVOR_KEYS_MAX,
+        entriesMax: this.node.parameters.healPageKeys,
         bytesMax: SURVIVOR_BYTES_MAX,
       });
       if (this.isStopped) return;
@@ -334,7 +333,7 @@ export class Healer {
     iterator.seek(range.start);
     for (let seen = 0; iterator.isInPage; iterator.next(), seen++) {
       const key = iterator.keyBytes.slice(iterator.keyStart, iterator.keyEnd);
-      if (seen >= SURVIVOR_KEYS_MAX || bytes >= SURVIVOR_BYTES_MAX)
+      if (seen >= this.node.parameters.healPageKeys || bytes >= SURVIVOR_BYTES_MAX)
         return { entries, bytes, next: key };
       if (iterator.sequence > range.sequenceMax) continue;
       const value = iterator.valueBytes.slice(iterator.valueStart, iterator.valueEnd);
