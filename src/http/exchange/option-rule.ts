@@ -202,6 +202,8 @@ export class OptionRule {
     if (value === undefined || this.#tolerated.has(option)) return false;
     // A touch replaces no version, so a context does not narrow it.
     if (option === "context") return target !== "key" && !isNearSpelling;
+    // Beside a body, this is the separator of a table, which an import detects by itself.
+    if (option === "delimiter" && this.#route.body !== undefined) return false;
     return CONDITIONS.includes(option) || (target === "range" && RANGE.includes(option));
   }
 }
