@@ -21,6 +21,7 @@ import { parseJsonText, textOfJson } from "../../src/http/text/json-text.ts";
 import { checkBucket } from "../../src/http/exchange/key-path.ts";
 import { percentDecode } from "../../src/http/text/percent.ts";
 import { percentEncode } from "../support/models/percent-encode.ts";
+import { bodyFields } from "../../src/http/text/body-fields.ts";
 import { Query } from "../../src/http/text/query.ts";
 import { keyInText } from "../../src/records/failed-key.ts";
 import { entryTexts } from "../../src/records/member-texts.ts";
@@ -204,6 +205,17 @@ const paths: readonly Decoder[] = [
     decode: (input) => checkBucket(latin1(input)),
     encode: utf8,
     refusals: ["bad-bucket"],
+  }),
+  decoder({
+    name: "fields of a stray body",
+    covers: ["http/text/body-fields.ts"],
+    valid: oneOf(
+      "dry-run=1&after=a",
+      '{"dry-run":true,"range":{"after":"a"},"limit":null}',
+      '--b\r\nContent-Disposition: form-data; name="dry-run"\r\n\r\n1\r\n--b--\r\n',
+    ),
+    decode: (input) => bodyFields(latin1(input)),
+    refusals: [],
   }),
   decoder({
     name: "query",
