@@ -113,7 +113,9 @@ describe("hutch cluster", () => {
       expect(await third.end("SIGHUP")).toBe(0);
 
       const smaller = start(directory, port, peerPort, "--nodes", "1");
-      expect(await smaller.untilNoted("--fresh")).toContain(": n2, n3; where they have not left");
+      expect(await smaller.untilNoted("pass --nodes 3")).toContain(
+        ": n2, n3; where they have not left",
+      );
       await smaller.end("SIGINT");
     });
   });
