@@ -146,7 +146,7 @@ describe("by three writers with one node each", () => {
     expect(1 + (await counted())).toBe(await counted());
   });
 
-  test("of a form that three have open, all that they save stays; a new key has one writer", async () => {
+  test("of a form that three have open, all that they save stays, also under a new key", async () => {
     const example = exampleWith("openForm");
     const save = (key: string, form: unknown, text: string, index: number) =>
       run(
@@ -171,7 +171,8 @@ describe("by three writers with one node each", () => {
 
     const fresh = await open("fresh", 1);
     await save("fresh", fresh, "first", 1);
-    await expect(save("fresh", fresh, "second", 2)).rejects.toThrow("precondition-failed");
+    await save("fresh", fresh, "second", 2);
+    expect(await open("fresh", 0)).toMatchObject({ text: "first\nsecond" });
   });
 
   /** Three writers, each of which does `work` many times. */
