@@ -338,8 +338,8 @@ function suspendedUploader(): void {
   same([cluster.request(1, `/v1/kv/${BUCKET}/film`).status, chunksIn(cluster).size], [404, 0]);
 }
 
-/** Restores a key with two large siblings into a new cluster, and calls `pause` between them. */
-function restoreSiblings(pause: (cluster: SimCluster) => Promise<void>): SimCluster {
+/** `restore` sends a key with two large siblings to a new cluster. Its first call has `pause` between them. */
+function siblingsToRestore(pause: (cluster: SimCluster) => Promise<void>) {
   const [origin, cluster] = [withBucket("origin"), withBucket("restored")];
   const init = { method: "PUT", body: `{"valueBytesMax":"1GiB","blindPut":"sibling"}` };
   same(origin.request(0, `/v1/buckets/${BUCKET}`, init).status, 200);
@@ -349,17 +349,19 @@ function restoreSiblings(pause: (cluster: SimCluster) => Promise<void>): SimClus
   same(saved.large.length, 2);
   let count = 0;
   const source = async function* (sizeBytes: number): AsyncGenerator<Uint8Array> {
-    if (count++ > 0) await pause(cluster);
+    if (count++ === 1) await pause(cluster);
     yield utf8("a".repeat(sizeBytes));
   };
   const request = { mode: "merge", isDryRun: false, fromMs: 0, untilMs: 0 } as const;
   const { backups } = cluster.clusterOf(0).clients;
-  cluster.world.runUntil(backups.restore(BUCKET, { key, record: saved.record }, request, source));
-  return cluster;
+  const restore = () =>
+    cluster.world.runUntil(backups.restore(BUCKET, { key, record: saved.record }, request, source));
+  return { cluster, restore };
 }
 
 function slowSibling(): void {
-  const cluster = restoreSiblings((restored) => restored.sleep(SILENCE_MS));
+  const { cluster, restore } = siblingsToRestore((restored) => restored.sleep(SILENCE_MS));
+  restore();
   const { status, headers } = cluster.request(1, `/v1/kv/${BUCKET}/film`);
   same([status, chunksIn(cluster).size], [300, 2]);
   const context = { "X-Causal-Context": headers.get("X-Causal-Context")! };
@@ -374,7 +376,10 @@ function suspendedRestore(): void {
     cluster.machines[0]!.sleep(SILENCE_MS);
     await cluster.sleep(SILENCE_MS + 2 * SWEEP_MS);
   };
-  throws(() => restoreSiblings(suspend), { code: "unavailable", message: /upload it again/ });
+  const { cluster, restore } = siblingsToRestore(suspend);
+  throws(restore, { code: "unavailable", message: /upload it again/ });
+  restore();
+  same(cluster.request(1, `/v1/kv/${BUCKET}/film`).status, 300);
 }
 
 export const LONG_UPLOADS: Readonly<Record<string, () => void>> = {

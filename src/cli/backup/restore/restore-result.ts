@@ -38,7 +38,7 @@ export function expectWhole(result: Result, mode: RestoreMode): void {
   if (mode === "exact" && counts.newer > 0)
     throw new HutchError(
       "data-refused",
-      `Cannot roll back ${counted(counts.newer, "key")} that clients wrote meanwhile; stop them, and restore again`,
+      `Cannot roll back ${counted(counts.newer, "key")} that clients wrote meanwhile: the values of the clients stay`,
     );
   if (counts.maybeDeleted > 0)
     throw new HutchError(
