@@ -339,6 +339,19 @@ export const UPKEEP_BOUND_NAMES = [
   "healPageKeys",
   "resendPassKeys",
   "hintingPageKeys",
+  "comparePageHashes",
+  "scanSliceEntries",
+  "collectSliceEntries",
+  "collectPageKeys",
+  "expiredPageEntries",
+  "trimmedPageKeys",
+  "trimmedWaitingBytes",
+  "dropTurnPartitions",
+  "dropPageKeys",
+  "attemptsPageEntries",
+  "strandedPageRecords",
+  "shippedSliceReminders",
+  "deletionSliceKeys",
 ] as const;
 export const BOUND_NAMES = [...WORKLOAD_BOUND_NAMES, ...UPKEEP_BOUND_NAMES] as const;
 

@@ -566,9 +566,9 @@ const FURTHER: readonly PlantedBug[] = [
         replace: "    return undefined;",
       },
       {
-        file: "cluster/repair/anti-entropy/exchange-codec.ts",
-        find: "export const HASHES_MAX = 4096;",
-        replace: "export const HASHES_MAX = 1;",
+        file: "cluster/local/node/node-parameters.ts",
+        find: "  comparePageHashes: 4096,",
+        replace: "  comparePageHashes: 1,",
       },
     ],
   },

@@ -98,7 +98,7 @@ export const TRIMMING: readonly PlantedBug[] = [
     "trimmed-keys-not-kept",
     "A replica that was away does not get the records that were trimmed meanwhile.",
     "afterAnOutage",
-    { file: SENDER, find: "this.#waitingBytes < WAITING_BYTES_MAX ||", replace: "" },
+    { file: SENDER, find: "this.#waitingBytes < parameters.trimmedWaitingBytes ||", replace: "" },
   ),
   together(
     "trimmed-page-not-repeated",

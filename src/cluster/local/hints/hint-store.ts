@@ -485,6 +485,7 @@ export class HintStore {
     account.sweptMonoMs = this.clock.monoMs();
     const { additions, rollbacks } = account;
     let oldestMs = Infinity;
+    let count = 0;
     for await (const page of this.pages(target, SWEEP_HINTS)) {
       await this.whenExpiryCached(page);
       const old: StoredHint[] = [];
@@ -496,7 +497,9 @@ export class HintStore {
           old.push(stored);
         else oldestMs = Math.min(oldestMs, stored.hint.storedAtMs);
       if (old.length > 0) await this.drop(target, old);
+      count += old.length;
     }
+    if (count > 0) this.logger.warn("hints_too_old", { target, count });
     // The scan may have missed a hint that was stored or rolled back meanwhile, so the old bound stays.
     if (additions !== account.additions || rollbacks !== account.rollbacks) return;
     // Damage may hide all the hints that are still counted.
@@ -517,7 +520,6 @@ export class HintStore {
       this.undoWith(batch, this.accounts.removed(account, key.length + value.length));
     }
     this.counters.dropped += hints.length;
-    this.logger.warn("hints_too_old", { target, count: hints.length });
     return this.apply(batch);
   }
 }

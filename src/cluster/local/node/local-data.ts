@@ -6,7 +6,6 @@ import { type Actor, makeActor } from "../../../causality/actor.ts";
 import { ContextTokens } from "../../../causality/context-token.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Logger } from "../../../ports/logger.ts";
-import { TurnWork } from "../../../redis/limits/turn-work.ts";
 import { type Store, originIdOf } from "../../../storage/store.ts";
 import type { Peers, StatusReply } from "../../peers/peer-messages.ts";
 import { FLOORS } from "../buckets/bucket-floors.ts";
@@ -88,7 +87,7 @@ export class LocalData {
     const nextActor = peers === NO_PEERS ? undefined : () => this.#nextActor();
     const name = new ReplicaName(makeActor(nodeId, incarnation), nextActor, logger);
     const limits = { driftMaxMs: config.driftMaxMs, horizon: time.horizon };
-    const replica = new Replica(writer, name, this.answers, limits, logger, TurnWork.of(clock));
+    const replica = new Replica(writer, name, this.answers, limits, { logger, clock });
     this.replica = replica;
     this.hints = new HintStore(store, config, time.trusted.asClock(), logger);
     this.hints.isDeparting = () => views.view.isDeparting;

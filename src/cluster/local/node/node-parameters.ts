@@ -37,6 +37,32 @@ export const NODE_PARAMETERS = {
   resendPassKeys: 4096,
   /** The unacknowledged keys that become hints at once when their target goes down. */
   hintingPageKeys: 128,
+  /** The hashes in one page of a comparison, whose message has room for 4,096. */
+  comparePageHashes: 4096,
+  /** The entries that a scan for repair or shipping looks at between two rests. */
+  scanSliceEntries: 512,
+  /** The entries that garbage collection scans in one turn of the event loop: about a millisecond. */
+  collectSliceEntries: 1024,
+  /** The dead records that garbage collection offers in one message, which has room for 256. */
+  collectPageKeys: 256,
+  /** The entries that a full node scans for small expired values in one turn of the event loop. */
+  expiredPageEntries: 1024,
+  /** The trimmed records in one message, which has room for 128. */
+  trimmedPageKeys: 128,
+  /** The memory of the trimmed keys that wait for replicas which are away. Keys beyond about 100,000 are not sent. */
+  trimmedWaitingBytes: 16 * 1024 * 1024,
+  /** The partitions that a former replica checks for records to drop in one turn of the event loop. */
+  dropTurnPartitions: 256,
+  /** The records that a former replica drops in one batch. */
+  dropPageKeys: 256,
+  /** The idempotency entries that a handover sends in one message, which has room for 1,024. */
+  attemptsPageEntries: 1024,
+  /** The stranded records or hints that are in flight together. */
+  strandedPageRecords: 64,
+  /** The reminders of a shipped table that one turn of the event loop writes. */
+  shippedSliceReminders: 512,
+  /** The keys that a deletion by prefix sorts in one turn of the event loop, and those that it has in flight. */
+  deletionSliceKeys: 512,
   /** The protocol version that gossip announces. The other members use no later capability beside this node. */
   announcedVersion: VERSIONS.max,
 };

@@ -40,7 +40,9 @@ import {
   onlyPayloadOf,
 } from "../../../causality/record.ts";
 import { entryOf, knowsAll, merge, valueCount } from "../../../causality/siblings.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { Logger } from "../../../ports/logger.ts";
+import { RepeatedWarnings } from "../../../ports/minute-log.ts";
 import type { WriteRequest } from "../../../quorum/operation.ts";
 import type { StoreRead, Store } from "../../../storage/store.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
@@ -59,7 +61,7 @@ import type { SideEntry } from "../../peers/peer-messages.ts";
 import { expectStorable, untilStorable } from "./merging-format.ts";
 import type { ReplicaName } from "./replica-name.ts";
 import { decideChange } from "./change-decision.ts";
-import type { TurnWork } from "../../../redis/limits/turn-work.ts";
+import { TurnWork } from "../../../redis/limits/turn-work.ts";
 import { datedByRead, runCommand } from "./command-write.ts";
 import { LargeCollections, collectionBytes } from "./large-collections.ts";
 import type { WritePlan, RecordWriter } from "./record-writer.ts";
@@ -162,6 +164,7 @@ export class Replica {
   private readonly answers: KeyAnswers;
   private readonly limits: ReplicaLimits;
   private readonly logger: Logger;
+  private readonly warnings: RepeatedWarnings;
   private readonly turnWork: TurnWork;
   private scratch = new ByteWriter(4096);
 
@@ -170,8 +173,7 @@ export class Replica {
     name: ReplicaName,
     answers: KeyAnswers,
     limits: ReplicaLimits,
-    logger: Logger,
-    turnWork: TurnWork,
+    ports: { readonly logger: Logger; readonly clock: Clock },
   ) {
     this.writer = writer;
     this.store = writer.store;
@@ -180,8 +182,9 @@ export class Replica {
     writer.onOwnDotLost = () => name.taint();
     this.answers = answers;
     this.limits = limits;
-    this.logger = logger;
-    this.turnWork = turnWork;
+    this.logger = ports.logger;
+    this.warnings = new RepeatedWarnings(ports);
+    this.turnWork = TurnWork.of(ports.clock);
   }
 
   read({ internalKey }: KeyPlace): StoreRead | undefined {
@@ -225,7 +228,7 @@ export class Replica {
     if (count > properties.siblingsMax && count > siblingCount(before))
       return this.refuse(this.tooManySiblings(place, before, nowMs), stored);
     if (count === SIBLINGS_WARN)
-      this.logger.warn("many_siblings", { bucket: place.bucket.name, siblings: count });
+      this.warnings.warn("many_siblings", { bucket: place.bucket.name, siblings: count });
     return this.carryOut(place, request, decision, setting, retryKey, plan, stored);
   }
 
@@ -578,7 +581,7 @@ export class Replica {
     const greatest = newestTick(incoming);
     const before = this.clock.last;
     const observation = this.observe(greatest);
-    if (observation === "adopted-with-drift") this.logger.warn("clock_drift", { hlc: greatest });
+    if (observation === "adopted-with-drift") this.warnings.warn("clock_drift", { hlc: greatest });
     if (observation === "rejected" && !(isFromPeer && this.answers.trusted.isVerified))
       throw fromTheFuture(this.limits.driftMaxMs);
     if (isFromPeer) this.checkNotFromFuture(incoming, before);

@@ -16,7 +16,7 @@ import { ask } from "../../peers/topics.ts";
 
 const FORMAT = 1;
 const DIGEST_BYTES = 16;
-const PAGE_ENTRIES = 1024;
+const MESSAGE_ENTRIES_MAX = 1024;
 const PAGE_BYTES = 256 * 1024;
 const PAGE_TIMEOUT_MS = 10_000;
 
@@ -34,7 +34,7 @@ interface Page {
 
 const ATTEMPT = struct<Attempt>({ digest: raw(DIGEST_BYTES), value: bytes });
 export const ATTEMPTS = message(
-  struct({ partition: varint, attempts: list(ATTEMPT, PAGE_ENTRIES) }),
+  struct({ partition: varint, attempts: list(ATTEMPT, MESSAGE_ENTRIES_MAX) }),
   FORMAT,
 );
 
@@ -52,9 +52,10 @@ export async function handOverAttempts(
       (n) => view.owners(partition, n).includes(id) && !view.nextOwners(partition, n).includes(id),
     );
   if (!isGivenUp || lacks(cluster.versions.of(target), "movedAttempts")) return;
+  const entriesMax = node.parameters.attemptsPageEntries;
   const upper = prefixOf(partition, IDEMPOTENCY_KEY_MARK + 1);
   for (let lower: Uint8Array | undefined = prefixOf(partition); lower !== undefined;) {
-    await store.whenPageCached({ lower, upper, entriesMax: PAGE_ENTRIES, bytesMax: PAGE_BYTES });
+    await store.whenPageCached({ lower, upper, entriesMax, bytesMax: PAGE_BYTES });
     const startMs = clock.monoMs();
     const { attempts, next } = readPage(node, lower, upper);
     const body = ATTEMPTS.encode({ partition, attempts });
@@ -93,7 +94,7 @@ function readPage(node: LocalNode, lower: Uint8Array, upper: Uint8Array): Page {
   scan.seek(lower);
   for (
     let count = 0, size = 0;
-    scan.isInPage && count < PAGE_ENTRIES && size < PAGE_BYTES;
+    scan.isInPage && count < node.parameters.attemptsPageEntries && size < PAGE_BYTES;
     count++
   ) {
     const digest = scan.keyBytes.slice(scan.keyEnd - DIGEST_BYTES, scan.keyEnd);

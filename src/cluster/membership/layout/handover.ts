@@ -49,9 +49,6 @@ import { StrandedRecords } from "./stranded-records.ts";
 const PUSHES_MAX = 12;
 /** A partition is dropped by range if it has this part of a table: 1 MiB by default. */
 const RANGE_SHARE_MIN = 1 / 32;
-/** The partitions that a drop checks in one turn of the event loop. */
-const DROP_PARTITIONS = 256;
-const DROP_KEYS = 256;
 const DROP_BYTES = 1024 * 1024;
 const EVERYTHING: KeyRange = { lower: EMPTY_BYTES, upper: undefined };
 
@@ -214,7 +211,8 @@ export class Handover {
     this.emptyBelow = 0;
     for (let partition = 0; partition < identity.q && !this.isStopped; partition++) {
       // An empty partition never waits for the disk. Its work is not charged, so clients do not delay a layout change.
-      if (partition > 0 && partition % DROP_PARTITIONS === 0) await clock.sleep(0);
+      if (partition > 0 && partition % this.node.parameters.dropTurnPartitions === 0)
+        await clock.sleep(0);
       const foreign = copies.all().filter((n) => isForeign(partition, n));
       if (foreign.length === 0) continue;
       if (foreign.length < copies.all().length) {
@@ -333,7 +331,7 @@ export class Handover {
     // Each page resumes where the last one ended, so that it does not rescan the entries deleted so far.
     for (let lower: Uint8Array | undefined = range.lower; lower !== undefined;) {
       const rest = { lower, upper: range.upper };
-      await whenPageCached(store, partition, rest, DROP_KEYS, DROP_BYTES);
+      await whenPageCached(store, partition, rest, this.node.parameters.dropPageKeys, DROP_BYTES);
       // Like garbage collection, a drop frees space, so it goes on however little is left.
       if (store.hasRoomFor("delete")) await store.admit("delete");
       const startMs = clock.monoMs();
@@ -354,10 +352,11 @@ export class Handover {
 
   /** Reads one page of the range, to which nothing is written meanwhile. */
   private read(partition: number, range: KeyRange): DropPage {
+    const { dropPageKeys } = this.node.parameters;
     const records: ScannedEntry[] = [];
     using scan = new PartitionScan(this.node.store, [partition], range, false);
     let bytes = 0;
-    for (; scan.isInPage && records.length < DROP_KEYS && bytes < DROP_BYTES; scan.next()) {
+    for (; scan.isInPage && records.length < dropPageKeys && bytes < DROP_BYTES; scan.next()) {
       records.push({ key: scan.key.slice(), record: scan.value.slice() });
       bytes += scan.value.length;
     }

@@ -22,8 +22,6 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import type { ScannedEntry, SideEntry } from "../../peers/peer-messages.ts";
 import { isExpected } from "../../peers/topics.ts";
 
-/** The records of one page are in flight together. */
-const PAGE_RECORDS = 64;
 const PAGE_BYTES = 1024 * 1024;
 /** An attempt to copy the last hints starts over, so the pause after it grows with its duration. */
 const RETRY_FACTOR = 4;
@@ -72,7 +70,7 @@ export class StrandedRecords {
     mayContinue: () => boolean,
   ): Promise<boolean> {
     const { hints } = this.node.data;
-    for await (const page of hints.pages(target, PAGE_RECORDS)) {
+    for await (const page of hints.pages(target, this.node.parameters.strandedPageRecords)) {
       await hints.whenExpiryCached(page);
       const copied = await Promise.all(page.map((stored) => this.copyHint(target, keys, stored)));
       if (copied.includes(false) || !mayContinue()) return false;
@@ -105,10 +103,11 @@ export class StrandedRecords {
   }
 
   private async pushPartition(partition: number, mayContinue: () => boolean): Promise<boolean> {
-    const { store, clock } = this.node;
+    const { store, clock, parameters } = this.node;
     const { pace } = this.node.work;
     for (let lower: Uint8Array | undefined = EMPTY_BYTES; lower !== undefined;) {
-      await whenPageCached(store, partition, { lower, upper: undefined }, PAGE_RECORDS, PAGE_BYTES);
+      const rest = { lower, upper: undefined };
+      await whenPageCached(store, partition, rest, parameters.strandedPageRecords, PAGE_BYTES);
       const startMs = clock.monoMs();
       const page = readPage(this.node, partition, lower);
       const workMs = clock.monoMs() - startMs;
@@ -169,11 +168,12 @@ interface Page {
   readonly next: Uint8Array | undefined;
 }
 
-function readPage({ store }: LocalNode, partition: number, lower: Uint8Array): Page {
+function readPage({ store, parameters }: LocalNode, partition: number, lower: Uint8Array): Page {
+  const recordsMax = parameters.strandedPageRecords;
   const records: ScannedEntry[] = [];
   using scan = new PartitionScan(store, [partition], { lower, upper: undefined }, false);
   let bytes = 0;
-  for (; scan.isInPage && records.length < PAGE_RECORDS && bytes < PAGE_BYTES; scan.next()) {
+  for (; scan.isInPage && records.length < recordsMax && bytes < PAGE_BYTES; scan.next()) {
     records.push({ key: scan.key.slice(), record: scan.value.slice() });
     bytes += scan.value.length;
   }

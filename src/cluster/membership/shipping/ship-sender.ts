@@ -87,7 +87,7 @@ export class ShipSender {
   }
 
   private async isSmall(): Promise<boolean> {
-    const { store, clock, work } = this.side.node;
+    const { store } = this.side.node;
     const { tableBytes } = store.ingestion;
     const isOnlyTree = this.side.node.cluster.copies.all().length === 1;
     if (
@@ -95,7 +95,7 @@ export class ShipSender {
       store.ranges.bytesIn(boundsIn(this.tree.partition)) >= tableBytes * LARGE_SHARE
     )
       return false;
-    const slices = new Slices(clock, work.pace);
+    const slices = new Slices(this.side.node);
     using scan = new TreeScan(this.side, this.tree, undefined, {
       lower: EMPTY_BYTES,
       upper: undefined,

@@ -35,9 +35,6 @@ import type { TableSummary, UnpackTask } from "./unpack-pages.ts";
 import { untilFormatFor } from "../../local/buckets/grouped-format.ts";
 import { bucketNameOf } from "../../../ring/partition.ts";
 
-/** The entries of the index by expiry that one turn of the event loop writes. */
-const SLICE_REMINDERS = 512;
-
 const isLww = ({ explicit }: BucketEntry): boolean => explicit.conflicts === "lww";
 const hasEvents = ({ explicit }: BucketEntry): boolean => explicit.expiryEvents === true;
 
@@ -140,13 +137,13 @@ export class ShippedTable implements Installer {
 
   /** Before the table, because a crash must leave no record without its entry, and a surplus entry does no harm. */
   async #indexExpiries(): Promise<void> {
-    const { store, clock, work } = this.#side.node;
+    const { store, clock, parameters, work } = this.#side.node;
     const { reminders } = this.#summary;
     for (let at = 0; at < reminders.length;) {
       await admitted(store, "put");
       const startMs = clock.monoMs();
       const batch = new WriteBatch();
-      for (; at < reminders.length && batch.count < SLICE_REMINDERS; at += 2)
+      for (; at < reminders.length && batch.count < parameters.shippedSliceReminders; at += 2)
         moveReminder(
           batch,
           this.#pending.entries.keyAt(reminders[at]!),

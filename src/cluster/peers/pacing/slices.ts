@@ -8,8 +8,13 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { BackgroundPace } from "./background-pace.ts";
 
-/** Entries and bytes that are looked at in one turn. */
-const SLICE_KEYS_MAX = 512;
+interface NodeParts {
+  readonly clock: Clock;
+  readonly work: { readonly pace: BackgroundPace };
+  readonly parameters: { readonly scanSliceEntries: number };
+}
+
+/** The bytes that are looked at in one turn. */
 const SLICE_BYTES_MAX = 512 * 1024;
 /** And time, asked for once in so many entries. */
 const SLICE_MS_MAX = 1.5;
@@ -18,13 +23,15 @@ const KEYS_PER_LOOK = 32;
 export class Slices {
   private readonly clock: Clock;
   private readonly pace: BackgroundPace;
+  private readonly keysMax: number;
   private keys = 0;
   private bytes = 0;
   private startMs: number;
 
-  constructor(clock: Clock, pace: BackgroundPace) {
+  constructor({ clock, work, parameters }: NodeParts) {
     this.clock = clock;
-    this.pace = pace;
+    this.pace = work.pace;
+    this.keysMax = parameters.scanSliceEntries;
     this.startMs = clock.monoMs();
   }
 
@@ -32,7 +39,7 @@ export class Slices {
   add(entryBytes: number): Promise<void> | undefined {
     this.keys++;
     this.bytes += entryBytes;
-    const isFull = this.keys >= SLICE_KEYS_MAX || this.bytes >= SLICE_BYTES_MAX;
+    const isFull = this.keys >= this.keysMax || this.bytes >= SLICE_BYTES_MAX;
     if (!isFull && (this.keys % KEYS_PER_LOOK !== 0 || this.passedMs < SLICE_MS_MAX))
       return undefined;
     return this.rest();

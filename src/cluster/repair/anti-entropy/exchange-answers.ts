@@ -112,12 +112,11 @@ export class ExchangeAnswers {
     since: number,
   ): Promise<CompareReply> {
     const { clock } = this.side.node;
-    const { pace } = this.side.node.work;
     const { comparePageEntries, exchangePageRecords } = this.side.node.parameters;
     const deadlineMs = clock.monoMs() + budgetMs * BUDGET_SHARE;
     const asked = new CallerHashes(message.hashes);
     const page = new RecordPage(exchangePageRecords);
-    const slices = new Slices(clock, pace);
+    const slices = new Slices(this.side.node);
     const { lower, upper, leaves } = message;
     const range = { lower, upper: upper.length === 0 ? undefined : upper };
     using scan = new TreeScan(this.side, message, leaves, range, since);

@@ -20,7 +20,7 @@ import type { CopiesByBucket } from "../../local/view/bucket-copies.ts";
 import { Slices } from "../../peers/pacing/slices.ts";
 import { touchesPartition } from "./merkle-store.ts";
 
-type NodeParts = NodeWith<"clock" | "store" | "work">;
+type NodeParts = NodeWith<"clock" | "store" | "parameters" | "work">;
 
 /** Each search pins a snapshot until it ends. A change beyond them counts as affecting all partitions. */
 export const SEARCHES_MAX = 256;
@@ -74,8 +74,8 @@ export class FactorChanges {
     prefixes: readonly Uint8Array[],
     partitions: readonly number[],
   ): Promise<readonly number[]> {
-    const { clock, work, store } = this.#node;
-    const slices = new Slices(clock, work.pace);
+    const { store } = this.#node;
+    const slices = new Slices(this.#node);
     const affected: number[] = [];
     for (const partition of partitions) {
       const isLost = snapshot.lostRanges.some((range) => touchesPartition(range, partition));

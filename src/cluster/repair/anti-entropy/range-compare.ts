@@ -2,7 +2,7 @@
  * The initiator's side of `compare` and `store`: compares a range of one tree key by key, page by page. Each side scans
  * the range once, however many keys differ.
  *
- *   we list the hashes of our entries from the cursor on     at most `HASHES_MAX`, of `comparePageEntries` entries
+ *   we list the hashes of our entries from the cursor on     one page, within the bounds of `node-parameters.ts`
  *   the peer responds                                     which of them it lacks, our missing records, how far it got
  *   we send what it lacks, merge what it sent                  whole records, so siblings move together
  *   the cursor goes to where the peer got                      and is saved after the transfer, so an interrupted
@@ -22,7 +22,6 @@ import type { ExchangeCalls, ExchangeOptions } from "./exchange-calls.ts";
 import {
   type CompareMessage,
   type CompareReply,
-  HASHES_MAX,
   RecordPage,
   type TreeId,
   COMPARE,
@@ -71,7 +70,7 @@ export class RangeCompare {
     this.side = side;
     this.calls = calls;
     this.job = job;
-    this.slices = new Slices(side.node.clock, side.node.work.pace);
+    this.slices = new Slices(side.node);
   }
 
   /** Throws if the peer cannot be reached. Records that were already transferred stay. */
@@ -123,9 +122,9 @@ export class RangeCompare {
     return this.scan(cursor, async (scan) => {
       const keys: Uint8Array[] = [];
       const words: number[] = [];
-      const { comparePageEntries } = this.side.node.parameters;
+      const { comparePageEntries, comparePageHashes } = this.side.node.parameters;
       for (let visits = 0; await scan.hasEntry(); scan.next(), visits++) {
-        if (visits >= comparePageEntries || keys.length >= HASHES_MAX) break;
+        if (visits >= comparePageEntries || keys.length >= comparePageHashes) break;
         const rest = this.slices.add(scan.valueLength);
         if (rest !== undefined) await rest;
         if (!scan.isWanted) continue;
@@ -170,7 +169,7 @@ export class RangeCompare {
 
   /** Covers only the keys that the peer has scanned. */
   private async sendLacking({ keys }: OwnPage, { lacking, reached }: CompareReply): Promise<void> {
-    const slices = new Slices(this.side.node.clock, this.side.node.work.pace);
+    const slices = new Slices(this.side.node);
     let page = new RecordPage(this.side.node.parameters.exchangePageRecords);
     for (const position of lacking) {
       const key = keys[position]!; // the codec holds positions below the count of hashes

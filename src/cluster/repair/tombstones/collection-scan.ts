@@ -9,16 +9,14 @@ import { deathOf } from "../../../causality/retention.ts";
 import { stateDigest } from "../../../kernels/kernels.ts";
 import type { ReplicaCount } from "../../local/buckets/replica-count.ts";
 import { isLinked } from "./collect-answers.ts";
-import { type CollectItem, COLLECT_KEYS_MAX } from "./collect-messages.ts";
+import type { CollectItem } from "./collect-messages.ts";
 import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { CollectionDue } from "./collection-due.ts";
 
-type NodeParts = NodeWith<"config" | "store" | "buckets" | "view" | "nowMs">;
+type NodeParts = NodeWith<"config" | "store" | "buckets" | "view" | "nowMs" | "parameters">;
 
-/** Entries scanned in one slice: about a millisecond. */
-const SLICE_ENTRIES = 1024;
 const SLICE_BYTES = 1024 * 1024;
 
 export interface DeadRecord extends CollectItem {
@@ -35,7 +33,7 @@ export interface DeadGroup {
 }
 
 export interface DeadPage {
-  /** At most `COLLECT_KEYS_MAX` records in all. */
+  /** At most `collectPageKeys` records in all. */
   readonly groups: readonly DeadGroup[];
   /** The key at which to resume, or `undefined` at the end of the partition. */
   readonly next: Uint8Array | undefined;
@@ -60,11 +58,12 @@ export async function readDead(
   };
   const range = { lower, upper: undefined };
   using scan = new PartitionScan(node.store, [partition], range, false, { wants: isDue });
+  const { collectSliceEntries, collectPageKeys } = node.parameters;
   const candidates: DeadRecord[] = [];
   let bytes = 0;
   for (let entries = 0; await scan.hasEntry(); scan.next(), entries++) {
-    const isFull = entries >= SLICE_ENTRIES || bytes >= SLICE_BYTES;
-    if (isFull || candidates.length >= COLLECT_KEYS_MAX) break;
+    const isFull = entries >= collectSliceEntries || bytes >= SLICE_BYTES;
+    if (isFull || candidates.length >= collectPageKeys) break;
     bytes += scan.key.length + scan.value.length;
     if (isDue(deathOf(scan.value)))
       candidates.push(deadRecord(scan.key.slice(), scan.value.slice()));

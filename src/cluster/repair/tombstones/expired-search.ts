@@ -10,12 +10,11 @@ import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 
-type NodeParts = NodeWith<"identity" | "store">;
+type NodeParts = NodeWith<"identity" | "store" | "parameters">;
 
 /** The tombstone of a shorter value frees less than its write takes from the reserve. */
 export const FREED_BYTES_MIN = 32;
-/** The entries and the bytes of one turn of the event loop. */
-const PAGE_ENTRIES = 1024;
+/** The bytes of one turn of the event loop. */
 const PAGE_BYTES = 1024 * 1024;
 
 export class ExpiredSearch {
@@ -39,7 +38,7 @@ export class ExpiredSearch {
     using scan = new PartitionScan(this.#node.store, [partition], range, false, { wants });
     const found: Reminder[] = [];
     for (let entries = 0, bytes = 0; await scan.hasEntry(); scan.next()) {
-      if (++entries > PAGE_ENTRIES || bytes >= PAGE_BYTES) {
+      if (++entries > this.#node.parameters.expiredPageEntries || bytes >= PAGE_BYTES) {
         [this.#partition, this.#lower] = [partition, scan.key.slice()];
         break;
       }

@@ -12,7 +12,6 @@
 import { CorruptionError, attempt } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import {
-  PAGED_KEYS_MAX,
   PAGED_RECORD_BYTES_MAX,
   PAGE_MERGED,
   PAGE_QUESTION,
@@ -24,8 +23,6 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import { lacks } from "../../peers/capabilities.ts";
 import { hear } from "../../peers/topics.ts";
 
-/** The memory of the keys that wait for replicas which are away: about 100,000 keys. Further ones are not sent. */
-const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 /** The memory of a waiting key, beside its bytes. */
 const KEY_OVERHEAD_BYTES = 112;
 /** A page ends with the record that reaches this size. */
@@ -56,12 +53,12 @@ export class TrimmedKeys {
 
   /** The caller waits for `send` after each page of its work, which bounds the keys for replicas that respond. */
   add(place: KeyPlace): void {
-    const { id, view } = this.#node;
+    const { id, parameters, view } = this.#node;
     for (const replica of view.holdersOf(place)) {
       if (replica === id) continue;
       const backlog = this.#backlogs.get(replica) ?? { keys: [], restsUntilMs: 0 };
       this.#backlogs.set(replica, backlog);
-      if (this.#waitingBytes < WAITING_BYTES_MAX || this.#maySend(replica, backlog))
+      if (this.#waitingBytes < parameters.trimmedWaitingBytes || this.#maySend(replica, backlog))
         this.#keep(backlog, place.internalKey.slice());
       else this.counters.unsent++;
     }
@@ -76,13 +73,16 @@ export class TrimmedKeys {
   }
 
   async #sendTo(replica: NodeId, backlog: Backlog): Promise<void> {
-    const { cluster, store, view } = this.#node;
+    const { cluster, parameters, store, view } = this.#node;
     const { keys } = backlog;
     if (!view.planned.has(replica) || lacks(cluster.versions.of(replica), "keyPages"))
       this.counters.unsent += this.#take(backlog, keys.length).length;
     // A key that returns to the backlog waits for the next call.
     for (let left = keys.length; left > 0 && this.#maySend(replica, backlog);) {
-      const taken = this.#take(backlog, Math.min(left, PAGES_AT_ONCE_MAX * PAGED_KEYS_MAX));
+      const taken = this.#take(
+        backlog,
+        Math.min(left, PAGES_AT_ONCE_MAX * parameters.trimmedPageKeys),
+      );
       left -= taken.length;
       await store.whenAllCached(taken);
       const pages = this.#pagesOf(taken, backlog);
@@ -100,6 +100,7 @@ export class TrimmedKeys {
 
   /** No `await` lies between reading a record and sending it, so it is never older than its message. */
   #pagesOf(keys: readonly Uint8Array[], backlog: Backlog): PagedMerge[][] {
+    const { trimmedPageKeys } = this.#node.parameters;
     const pages: PagedMerge[][] = [];
     let pageBytes = Infinity;
     for (const internalKey of keys) {
@@ -107,7 +108,7 @@ export class TrimmedKeys {
       if (record === undefined || record.length > PAGED_RECORD_BYTES_MAX) this.counters.unsent++;
       else if (durable !== undefined) this.#keep(backlog, internalKey);
       else {
-        if (pageBytes >= PAGE_BYTES || pages.at(-1)?.length === PAGED_KEYS_MAX) {
+        if (pageBytes >= PAGE_BYTES || pages.at(-1)?.length === trimmedPageKeys) {
           pages.push([]);
           pageBytes = 0;
         }

@@ -48,8 +48,6 @@ import { expectHintsDelivered } from "./undelivered-hints.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 
-const KEYS_IN_FLIGHT_MAX = 512;
-const TURN_KEYS = 512;
 const SINGLE_KEYS_IN_FLIGHT_MAX = 32;
 const KEY_TIMEOUT_MS = 2000;
 /** The pauses between all attempts add up to a minute and a half, which outlasts the restart of a replica. */
@@ -170,12 +168,12 @@ export class DeletionRun {
 
   /** This is the order of the store, in which neighbours share their blocks and their replicas. */
   async #byPartition(keys: readonly Uint8Array[]): Promise<readonly Uint8Array[]> {
-    const { buckets, clock } = this.#parts.node;
+    const { buckets, clock, parameters } = this.#parts.node;
     const bucket = buckets.served(this.#job.bucket);
     const groups = new Map<number, Uint8Array[]>();
     for (const [index, key] of keys.entries()) {
       groups.getOrInsertComputed(buckets.placeOf(bucket, key).partition, () => []).push(key);
-      if ((index + 1) % TURN_KEYS === 0) await Turns.of(clock).next();
+      if ((index + 1) % parameters.deletionSliceKeys === 0) await Turns.of(clock).next();
     }
     return [...groups.values()].flat();
   }
@@ -197,11 +195,12 @@ export class DeletionRun {
     work: (key: Uint8Array) => Promise<void>,
     attemptsMax = DELETION_ATTEMPTS_MAX,
   ): Promise<readonly Uint8Array[]> {
+    const { deletionSliceKeys } = this.#parts.node.parameters;
     let left = keys;
     for (let attempt = 0; attempt < attemptsMax && left.length > 0; attempt++) {
       if (attempt > 0) await this.#pause(Math.min(PAUSE_MS_MIN * 2 ** (attempt - 1), PAUSE_MS_MAX));
       const failed: Uint8Array[] = [];
-      await forEachConcurrently(KEYS_IN_FLIGHT_MAX, left, async (key) => {
+      await forEachConcurrently(deletionSliceKeys, left, async (key) => {
         if (this.#interruption !== undefined) return;
         try {
           await work(key);
