@@ -110,8 +110,9 @@ export function checkLean(cluster: SimCluster): Violation[] {
   const isAtRest = (index: number): boolean => {
     const { store } = cluster.node(index).inside;
     const deadBytes = cluster.world.runUntil(store.estimateDeadBytes());
-    // A running compaction has its inputs and its outputs on the disk.
-    if (store.stats().isCompacting) return false;
+    // The inputs of a compaction stay beside its outputs until it has ended, and until their last reader has.
+    const { isCompacting, pinnedViews } = store.stats();
+    if (isCompacting || pinnedViews > 0) return false;
     return deadBytes <= DEAD_SHARE_MAX * usedAt(index) + tableBytes / 2;
   };
   const large = cluster.present.filter((index) => usedAt(index) > tableBytes);

@@ -184,8 +184,15 @@ export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
     "space-measured-in-compaction",
     "A node's disk space is measured while a compaction has both its inputs and its outputs.",
     "at-rest",
-    "if (store.stats().isCompacting) return false;",
-    "",
+    "isCompacting || pinnedViews > 0",
+    "pinnedViews > 0",
+  ),
+  spaceBug(
+    "space-measured-beside-a-scan",
+    "A node's disk space is measured while a scan still reads the inputs of a compaction.",
+    "at-rest",
+    "isCompacting || pinnedViews > 0",
+    "isCompacting",
   ),
   spaceBug(
     "space-by-old-estimate",

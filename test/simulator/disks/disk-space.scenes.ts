@@ -42,6 +42,15 @@ export const DISK_SPACE_SCENES: Readonly<Record<string, () => void>> = {
     cluster.world.runUntil(compacted);
   },
 
+  "the inputs of a compaction do not count while a short scan still reads them"() {
+    const { cluster, store } = filled();
+    const snapshot = store.snapshot();
+    cluster.world.runUntil(store.compact());
+    same(store.stats().pinnedViews, 1);
+    cluster.machines[0]!.clock.after(50, () => snapshot[Symbol.dispose]());
+    same(checkLean(cluster), []);
+  },
+
   "deletes that the node's last estimate has missed get their time"() {
     same(checkLean(emptied().cluster), []);
   },
