@@ -1,4 +1,6 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { USUAL_N } from "./model/machine.ts";
+import { ModelCluster } from "./model/model-cluster.ts";
 import { runModel } from "./model/run-model.ts";
 
 const BLOCK_SEEDS = 500;
@@ -28,4 +30,34 @@ test("a seed of the model repeats its run", () => {
   };
   expect(traceOf(7)).toEqual(traceOf(7));
   expect(traceOf(7)).not.toEqual(traceOf(8));
+});
+
+test("a node whose leave ends during its handover for a later layout goes without an error", () => {
+  const cluster = new ModelCluster(1);
+  cluster.found();
+  const [leaver, ...others] = cluster.running;
+  for (const { machine } of others) cluster.crash(machine);
+  const pushed = Promise.withResolvers<boolean>();
+  const run = spyOn(leaver.manager["handover"], "run").mockReturnValue(pushed.promise);
+  const learn = (state) => {
+    void leaver.manager.merge(state);
+    cluster.timeline.pass(5000, () => {});
+  };
+  const reported = (state, nodes, progress) =>
+    nodes.reduce((next, { id }) => next.report(id, progress), state);
+
+  const first = leaver.view.state;
+  const leave = { kind: "leave", node: leaver.id } as const;
+  const second = first.withLayout(
+    first.stage([leave], { hlc: 1, node: leaver.id }).next(USUAL_N),
+    [],
+  );
+  const third = second.withLayout(second.nextAs(second.newest), []);
+  const synced = reported(third, [leaver, ...others], { ack: 3, sync: 2 });
+  learn(synced.report(leaver.id, { syncAck: 2 }));
+  expect(run).toHaveBeenCalledTimes(1);
+  learn(reported(leaver.view.state, others, { syncAck: 2 }).retired());
+  pushed.resolve(true);
+  cluster.timeline.pass(5000, () => {});
+  expect([cluster.violation, leaver.machine.isGone]).toEqual(["", true]);
 });

@@ -449,7 +449,8 @@ export class LayoutManager {
     const { id: self } = this.node;
     const isNewest = (): boolean => this.current.newest.version === version;
     if (this.pushedFor !== version && !(await handover.run(version, isNewest))) return false;
-    if (!isNewest()) return true;
+    // A leave may have ended meanwhile, and this node's progress is then forgotten.
+    if (!isNewest() || this.current.removed.has(self)) return true;
     this.pushedFor = version;
     if (!this.current.trackers.maySync(self)) return false;
     if (this.node.cluster.owedPartitions.size > 0) return handover.pushOwed(isNewest);
