@@ -101,6 +101,12 @@ export const TRIMMING: readonly PlantedBug[] = [
     { file: SENDER, find: "this.#waitingBytes < parameters.trimmedWaitingBytes ||", replace: "" },
   ),
   together(
+    "trimmed-keys-without-a-bound",
+    "The keys for a replica that is away take any amount of memory.",
+    "afterAnOutageWithTooManyKeys",
+    { file: SENDER, find: "parameters.trimmedWaitingBytes", replace: "Infinity" },
+  ),
+  together(
     "trimmed-page-not-repeated",
     "A page of trimmed records is lost with its request.",
     "afterALostPage",

@@ -3,6 +3,7 @@
  * every write that it has acknowledged, and checks them all at the end. A failed expectation throws.
  */
 import { Prng } from "../../src/base/prng.ts";
+import type { NodeParameters } from "../../src/cluster/local/node/node-parameters.ts";
 import type { Answer } from "../../src/simulator/clients.ts";
 import type { Flags } from "../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
@@ -48,6 +49,7 @@ export interface Variant {
   /** The bucket `shop` is linked to a second cluster. */
   readonly isLinked?: boolean;
   readonly flags?: Flags;
+  readonly parameters?: Partial<NodeParameters>;
 }
 
 export type Headers = Readonly<Record<string, string>>;
@@ -66,13 +68,14 @@ export class OutageCluster {
   constructor(name: string, nodes: number, variant: Variant) {
     const { seed, areHintsRefused = false, isLinked = false } = variant;
     const flags = { ...FLAGS, ...(areHintsRefused && { hintWindowMs: "0" }), ...variant.flags };
+    const ports = () => ({ parameters: variant.parameters });
     this.variant = variant;
     this.prng = new Prng(`long outages/${name}/${seed}`);
     this.linked = isLinked
       ? new LinkedClusters(`${name}/${seed}`, ["eu", "us"], flags, nodes).link()
       : undefined;
     this.cluster =
-      this.linked?.sides[0] ?? new SimCluster(`${name}/${seed}`, { nodes, flags }).form();
+      this.linked?.sides[0] ?? new SimCluster(`${name}/${seed}`, { nodes, flags, ports }).form();
     this.available = ["plain", "latest", ...(isLinked ? [SHOP] : [])];
     for (const [bucket, properties] of Object.entries(BUCKETS)) this.makeBucket(bucket, properties);
   }

@@ -12,9 +12,9 @@ const STEP_MS = 7_200_000;
 const TOGETHER_MS = 2000;
 
 /** Anti-entropy would hide a replica that trims late, so by default no round runs. */
-function start(seed: number, repairIntervalMs = "1h"): OutageCluster {
+function start(seed: number, repairIntervalMs = "1h", parameters = {}): OutageCluster {
   const flags = { ...FLAGS, gcDelayMs: "1d", repairIntervalMs };
-  return new OutageCluster("trimming together", 3, { seed, flags });
+  return new OutageCluster("trimming together", 3, { seed, flags, parameters });
 }
 
 function putInEachKind(run: OutageCluster, value: string, ttl: string): void {
@@ -108,6 +108,20 @@ function afterAnOutage(seed: number): void {
   check(copiesOf(cluster) === 0, "the replica that was away has kept a payload");
 }
 
+/** The keys beyond the memory for them are counted, and their replica trims them by itself. */
+function afterAnOutageWithTooManyKeys(seed: number): void {
+  const run = start(seed, "1h", { trimmedWaitingBytes: 1000 });
+  const { cluster } = run;
+  for (let count = 0; count < 20; count++) putInEachKind(run, PAGE, "20");
+  restartInOrder(cluster, [2], () => cluster.world.run(20_000 + TRIMMED_MS));
+  cluster.world.run(NOTICE_MS + TOGETHER_MS);
+  const [keyCount, leftCount] = [20 * KINDS.length, copiesOf(cluster)];
+  check(leftCount > 0 && leftCount < keyCount, `${leftCount} of ${keyCount} keys have not waited`);
+  const unsent = metricOf(cluster, 0, "trim_unsent") + metricOf(cluster, 1, "trim_unsent");
+  check(unsent >= leftCount, `${unsent} of ${leftCount} records that were not sent are counted`);
+  expectTrimmedTogether(cluster, 20_000 + TRIMMED_MS);
+}
+
 /** The restarted replica is cut off just before the others trim. */
 function afterALostPage(seed: number): void {
   const run = start(seed);
@@ -177,6 +191,7 @@ export const TOGETHER_SCENARIOS = scenariosOf([
   afterARollingRestart,
   withALongLifetime,
   afterAnOutage,
+  afterAnOutageWithTooManyKeys,
   afterALostPage,
   besideAMemberWithoutPages,
   ...Object.entries(WRONG).flatMap(([who, wrong]) => [

@@ -1,5 +1,5 @@
 /** What is kept for others, and for how long. */
-import { expect, test } from "bun:test";
+import { expect, mock, test } from "bun:test";
 import fc from "fast-check";
 import { DecodeError } from "../../../../src/base/encoding/byte-reader.ts";
 import { utf8 } from "../../../../src/base/bytes.ts";
@@ -196,6 +196,17 @@ test("what is older than its time to live is dropped, its target marked in the s
   expect(next.held()).toBe(1);
   expect(next.hints.page(B, undefined, 9, MIB).hints[0]!.internalKey).toEqual(keyOf("young"));
   expect(next.hints.needsRepair.has(B)).toBe(true);
+});
+
+test("a sweep that drops several pages of hints warns once", async () => {
+  const world = await HintWorld.start({ hintTtlMs: HOUR, hintWindowMs: HOUR });
+  const keys = Array.from({ length: 600 }, (_, at) => `${at}`);
+  await Promise.all(keys.flatMap((key) => [world.add(key, "v"), world.writeOwn(key, "v")]));
+  world.clock.advance(HOUR + 1);
+  const warn = mock();
+  world.hints["logger"] = { ...silentLogger, warn };
+  await world.hints.sweep(B);
+  expect(warn.mock.calls).toEqual([["hints_too_old", { target: B, count: 600 }]]);
 });
 
 test("one that a sweep was too early for goes as soon again as it took to be too old", async () => {
