@@ -352,6 +352,9 @@ export const UPKEEP_BOUND_NAMES = [
   "strandedPageRecords",
   "shippedSliceReminders",
   "deletionSliceKeys",
+  "sweepPageHints",
+  "pointPageBytes",
+  "linkBatchBytes",
 ] as const;
 export const BOUND_NAMES = [...WORKLOAD_BOUND_NAMES, ...UPKEEP_BOUND_NAMES] as const;
 

@@ -167,8 +167,8 @@ export const CLOCKS: readonly PlantedBug[] = [
   ),
   bug("hints-dated-by-wrong-clock", "An outvoted node dates its hints by its own wall clock.", [
     "cluster/local/node/local-data.ts",
-    "config, time.trusted.asClock(), logger)",
-    "config, clock, logger)",
+    "config, time.trusted.asClock(),",
+    "config, clock,",
   ]),
   bug("step-back-never-followed", "The time does not go back when a majority's clocks have.", [
     TRUSTED,

@@ -41,8 +41,6 @@ import type { LinkStream } from "./link-stream.ts";
 const CHECKS_PER_WHOLE = 60;
 /** The limit for the bytes that are scanned in one turn. */
 const TURN_BYTES_MAX = 512 * 1024;
-/** The limit for the states in one message. */
-const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /** The pause after a failed check. It doubles with each further failure. */
 const AGAIN_MS = 1000;
 /** The attempts at the full check that one frequent check starts. */
@@ -298,12 +296,12 @@ export class LinkCheck {
 
   /** Reads the current states, as many as fit into one message. */
   #read(keys: readonly Uint8Array[], from: number) {
-    const { store, buckets } = this.#node;
+    const { store, buckets, parameters } = this.#node;
     const bucket = buckets.get(this.#far.bucket);
     const states: { key: Uint8Array; record: Uint8Array }[] = [];
     let bytes = 0;
     let count = 0;
-    while (from + count < keys.length && bytes < BATCH_BYTES_MAX) {
+    while (from + count < keys.length && bytes < parameters.linkBatchBytes) {
       const key = keys[from + count]!;
       count++;
       const stored = store.get(this.#node.buckets.placeOf(bucket, key).internalKey);

@@ -56,7 +56,6 @@ import { bucketNameOf } from "../../../ring/partition.ts";
 
 /** The limit for all targets together. Further hints are refused. */
 export const HINTS_BYTES_MAX = 2 * 1024 * 1024 * 1024;
-const SWEEP_HINTS = 512;
 /**
  * The longest pause between two sweeps of a target whose old hints the first sweep had to keep. A layout change waits
  * for all hints, so a shorter `hint-ttl` shortens the pause.
@@ -100,6 +99,7 @@ export class HintStore {
   private readonly options: HintOptions;
   private readonly clock: Clock;
   private readonly logger: Logger;
+  private readonly sweepPageHints: number;
   private readonly accounts = new HintAccounts();
   readonly needsRepair: NeedsRepair;
   /** The functions that undo the accounting of each batch. */
@@ -108,7 +108,14 @@ export class HintStore {
   private mayLackSurvivors = false;
 
   /** Loads the hints that the previous process left. */
-  constructor(store: Store, options: HintOptions, clock: Clock, logger: Logger) {
+  constructor(
+    store: Store,
+    options: HintOptions,
+    clock: Clock,
+    logger: Logger,
+    sweepPageHints: number,
+  ) {
+    this.sweepPageHints = sweepPageHints;
     this.store = store;
     this.options = options;
     this.clock = clock;
@@ -348,7 +355,7 @@ export class HintStore {
   async holdsUpTo(ms: number, excepted?: { has(target: NodeId): boolean }): Promise<boolean> {
     for (const target of this.accounts.targets()) {
       if (this.accounts.of(target).oldestMs > ms || excepted?.has(target) === true) continue;
-      for await (const page of this.pages(target, SWEEP_HINTS))
+      for await (const page of this.pages(target, this.sweepPageHints))
         if (page.some(({ hint }) => hint.storedAtMs <= ms)) return true;
     }
     return false;
@@ -486,7 +493,7 @@ export class HintStore {
     const { additions, rollbacks } = account;
     let oldestMs = Infinity;
     let count = 0;
-    for await (const page of this.pages(target, SWEEP_HINTS)) {
+    for await (const page of this.pages(target, this.sweepPageHints)) {
       await this.whenExpiryCached(page);
       const old: StoredHint[] = [];
       for (const stored of page)

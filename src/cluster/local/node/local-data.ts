@@ -29,11 +29,13 @@ import type { ViewHolder } from "../view/view-holder.ts";
 import { HORIZON, type Horizon } from "./horizon.ts";
 import type { LocalBuckets } from "./local-buckets.ts";
 import type { NodeConfig, NodeDirectory } from "./node-config.ts";
+import type { NodeParameters } from "./node-parameters.ts";
 import { ReplicaState } from "./replica-state.ts";
 import { GROUPED_FORMAT } from "../buckets/grouped-format.ts";
 
 interface Parts {
   readonly config: NodeConfig;
+  readonly parameters: NodeParameters;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly store: Store;
@@ -74,6 +76,7 @@ export class LocalData {
   constructor(parts: Parts) {
     const { config, clock, logger, store, peers, time, buckets } = parts;
     const { directory } = parts.ports;
+    const { sweepPageHints } = parts.parameters;
     const { views } = parts.cluster;
     const { nodeId, incarnation, clusterId, clusterSecret } = directory.identity;
     this.#store = store;
@@ -89,7 +92,7 @@ export class LocalData {
     const limits = { driftMaxMs: config.driftMaxMs, horizon: time.horizon };
     const replica = new Replica(writer, name, this.answers, limits, { logger, clock });
     this.replica = replica;
-    this.hints = new HintStore(store, config, time.trusted.asClock(), logger);
+    this.hints = new HintStore(store, config, time.trusted.asClock(), logger, sweepPageHints);
     this.hints.isDeparting = () => views.view.isDeparting;
     this.terms = new Terms(store);
     this.keyCount = new KeyCount(store, clock);

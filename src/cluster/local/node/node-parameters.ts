@@ -63,6 +63,12 @@ export const NODE_PARAMETERS = {
   shippedSliceReminders: 512,
   /** The keys that a deletion by prefix sorts in one turn of the event loop, and those that it has in flight. */
   deletionSliceKeys: 512,
+  /** The hints that a sweep for old ones reads at once. */
+  sweepPageHints: 512,
+  /** The size of the records in one page of a recovery point. */
+  pointPageBytes: 2 * 1024 * 1024,
+  /** A message of the check of a link ends with the state that reaches this size. */
+  linkBatchBytes: 4 * 1024 * 1024,
   /** The protocol version that gossip announces. The other members use no later capability beside this node. */
   announcedVersion: VERSIONS.max,
 };

@@ -24,9 +24,6 @@ import { digestOf, isDigest } from "../listing/record-digest.ts";
 import { type ChangedQuestion, PAGE_KEYS_MAX, RECORDS, type Records } from "./point-messages.ts";
 import type { PointRound } from "./point-round.ts";
 
-/** The size of a page's records. */
-const PAGE_BYTES = 2 * 1024 * 1024;
-
 export type NodeSpan = Pick<ChangedQuestion, "since" | "point">;
 
 export interface ChangedState {
@@ -203,7 +200,8 @@ export class ChangedStates {
 
   get #question(): { bucket: string; layoutVersion: number; bytesMax: number } {
     const layoutVersion = this.#round.view.readLayout.version;
-    return { bucket: this.#bucket.name, layoutVersion, bytesMax: this.#shareOf(PAGE_BYTES) };
+    const bytesMax = this.#shareOf(this.#round.node.parameters.pointPageBytes);
+    return { bucket: this.#bucket.name, layoutVersion, bytesMax };
   }
 
   #shareOf(total: number): number {

@@ -261,7 +261,7 @@ test("where damage hides hints, everybody needs repair until repaired", async ()
     },
   });
   const options = { hintWindowMs: HOUR, hintTtlMs: HOUR, hintBytesMax: MIB };
-  const hints = new HintStore(damaged, options, world.clock, silentLogger);
+  const hints = new HintStore(damaged, options, world.clock, silentLogger, 512);
   expect([hints.needsRepair.has(B), hints.needsRepair.has(D)]).toEqual([true, true]);
   await hints.needsRepair.clear(B, hints.needsRepair.lossesOf(B));
   expect([hints.needsRepair.has(B), hints.needsRepair.has(D)]).toEqual([false, true]);
