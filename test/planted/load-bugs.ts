@@ -278,4 +278,10 @@ export const LOAD: readonly PlantedBug[] = [
     ["storage/edges.test.ts", "simultaneous raises of the format share one sync"],
     ["storage/store", "this.raises.getOrInsertComputed(", "new Map().getOrInsertComputed("],
   ),
+  bugOfTest(
+    "wait-counts-as-work",
+    "The wait for a peer uses up the share of background work.",
+    ["cluster/repair/anti-entropy/anti-entropy.test.ts", "the wait for a slow peer"],
+    ["cluster/peers/pacing/slices", "this.startMs = this.clock.monoMs() - workMs;", ""],
+  ),
 ];

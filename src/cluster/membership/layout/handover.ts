@@ -298,6 +298,8 @@ export class Handover {
       const startMs = clock.monoMs();
       const found = await this.nextBucket(partition, lower);
       if (found === undefined || this.isStopped) return;
+      // The pages of the drop take their own rests.
+      const workMs = clock.monoMs() - startMs;
       const { name, range } = found;
       if (isForeign(name)) {
         leftOver.begin(partition, name);
@@ -306,7 +308,7 @@ export class Handover {
         leftOver.end(partition, name);
       }
       lower = range.upper;
-      await pace.rest(clock.monoMs() - startMs, 0);
+      await pace.rest(workMs, 0);
     }
   }
 

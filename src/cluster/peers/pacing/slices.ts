@@ -20,6 +20,7 @@ const SLICE_BYTES_MAX = 512 * 1024;
 const SLICE_MS_MAX = 1.5;
 const KEYS_PER_LOOK = 32;
 
+/** All time since the last rest counts as work, so an instance lives only as long as one loop. */
 export class Slices {
   private readonly clock: Clock;
   private readonly pace: BackgroundPace;
@@ -43,6 +44,13 @@ export class Slices {
     if (!isFull && (this.keys % KEYS_PER_LOOK !== 0 || this.passedMs < SLICE_MS_MAX))
       return undefined;
     return this.rest();
+  }
+
+  /** Leaves a wait out of the slice, such as that for a peer. As work, it would delay all background work in turn. */
+  async waitFor(other: Promise<void> | undefined): Promise<void> {
+    const workMs = this.passedMs;
+    await other;
+    this.startMs = this.clock.monoMs() - workMs;
   }
 
   /** Ends the slice; what was done since is accounted for. */

@@ -62,7 +62,6 @@ export class RangeCompare {
   private readonly side: ExchangeSide;
   private readonly calls: ExchangeCalls;
   private readonly job: RangeJob;
-  private readonly slices: Slices;
   /** The transfer of the previous page. */
   private aside: Promise<void> = Promise.resolve();
 
@@ -70,7 +69,6 @@ export class RangeCompare {
     this.side = side;
     this.calls = calls;
     this.job = job;
-    this.slices = new Slices(side.node);
   }
 
   /** Throws if the peer cannot be reached. Records that were already transferred stay. */
@@ -119,13 +117,13 @@ export class RangeCompare {
 
   /** Our entries from `cursor` on. */
   private ownPage(cursor: Uint8Array): Promise<OwnPage> {
-    return this.scan(cursor, async (scan) => {
+    return this.scan(cursor, async (scan, slices) => {
       const keys: Uint8Array[] = [];
       const words: number[] = [];
       const { comparePageEntries, comparePageHashes } = this.side.node.parameters;
       for (let visits = 0; await scan.hasEntry(); scan.next(), visits++) {
         if (visits >= comparePageEntries || keys.length >= comparePageHashes) break;
-        const rest = this.slices.add(scan.valueLength);
+        const rest = slices.add(scan.valueLength);
         if (rest !== undefined) await rest;
         if (!scan.isWanted) continue;
         keys.push(scan.key.slice());
@@ -140,19 +138,20 @@ export class RangeCompare {
   /** Scans the range from `lower` on. Corruption is reported. */
   private async scan<Found>(
     lower: Uint8Array,
-    read: (scan: TreeScan) => Promise<Found>,
+    read: (scan: TreeScan, slices: Slices) => Promise<Found>,
   ): Promise<Found> {
     const { tree, leaves, range, heal } = this.job;
+    const slices = new Slices(this.side.node);
     try {
       using scan = new TreeScan(this.side, tree, leaves, { lower, upper: range.upper });
       // A healing exchange expects the range to have holes.
       if (scan.isIncomplete && heal === undefined) this.calls.result.hasLosses = true;
-      return await read(scan);
+      return await read(scan, slices);
     } catch (thrown) {
       this.side.node.store.reportDamage(thrown);
       throw thrown;
     } finally {
-      await this.slices.rest();
+      await slices.rest();
     }
   }
 
@@ -174,10 +173,10 @@ export class RangeCompare {
     for (const position of lacking) {
       const key = keys[position]!; // the codec holds positions below the count of hashes
       if (reached.length > 0 && compareBytes(key, reached) >= 0) break;
-      const record = await this.readOwn(key);
+      const record = await this.readOwn(key, slices);
       if (record === undefined) continue;
       if (!page.hasRoomFor(key, record)) {
-        await this.sendPage(page);
+        await slices.waitFor(this.sendPage(page));
         page = new RecordPage(this.side.node.parameters.exchangePageRecords);
       }
       page.add(key, record);
@@ -191,14 +190,14 @@ export class RangeCompare {
    * A copy of the record, or `undefined` if the key is gone or unreadable. Rejects if the record fails to become
    * durable.
    */
-  private async readOwn(key: Uint8Array): Promise<Uint8Array | undefined> {
+  private async readOwn(key: Uint8Array, slices: Slices): Promise<Uint8Array | undefined> {
     const { store } = this.side.node;
     try {
       await store.whenCached(key);
       const stored = store.get(key);
       if (stored === undefined) return undefined;
       const record = stored.value.slice();
-      await store.whenDurable(stored.sequence);
+      await slices.waitFor(store.whenDurable(stored.sequence));
       return record;
     } catch (thrown) {
       if (!(thrown instanceof CorruptionError)) throw thrown;
@@ -268,7 +267,7 @@ export class RangeCompare {
 
   /** @returns where the next page begins, `undefined` for the end */
   private fill(page: RecordPage, cursor: Uint8Array): Promise<Uint8Array | undefined> {
-    return this.scan(cursor, async (scan) => {
+    return this.scan(cursor, async (scan, slices) => {
       let sequenceMax = 0;
       for (; await scan.hasEntry(); scan.next()) {
         if (scan.isWanted) {
@@ -277,11 +276,11 @@ export class RangeCompare {
           page.add(key.slice(), value.slice());
           sequenceMax = Math.max(sequenceMax, scan.sequence);
         }
-        const rest = this.slices.add(scan.valueLength);
+        const rest = slices.add(scan.valueLength);
         if (rest !== undefined) await rest;
       }
       const next = scan.isValid ? scan.key.slice() : undefined;
-      await scan.whenDurable(sequenceMax);
+      await slices.waitFor(scan.whenDurable(sequenceMax));
       return next;
     });
   }

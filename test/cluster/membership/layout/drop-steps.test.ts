@@ -5,12 +5,15 @@ import { Prng } from "../../../../src/base/prng.ts";
 import { ticketsIn } from "../../../../src/cluster/keys/large/tickets.ts";
 import { Handover } from "../../../../src/cluster/membership/layout/handover.ts";
 import { LeftOver } from "../../../../src/cluster/local/node/left-over.ts";
+import { NODE_PARAMETERS } from "../../../../src/cluster/local/node/node-parameters.ts";
 import { bucketPrefix, internalKeyOf } from "../../../../src/ring/partition.ts";
 import { SimDisk } from "../../../../src/simulated-world/disk.ts";
+import { contentsOf } from "../../../../src/simulator/contents.ts";
 import { MergingIterator } from "../../../../src/storage/iterators/merging-iterator.ts";
 import { type Store, WriteBatch } from "../../../../src/storage/store.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
 import { DEFAULT_STORE_OPTIONS, openStore } from "../../../harness/parts/open-store.ts";
+import { formed, put } from "../../../support/sim-requests.ts";
 
 const DROPPED = 1;
 
@@ -25,6 +28,7 @@ function handoverOf(store: Store): Handover {
   const node = {
     store,
     id: "self",
+    parameters: NODE_PARAMETERS,
     clock: new ManualClock(),
     identity: { q: 2 },
     view: { holders: (partition: number) => (partition === DROPPED ? [] : ["self"]) },
@@ -61,4 +65,21 @@ test("ten times the keys cost at most twelve times the steps", async () => {
   expect(many.drop).toBeLessThanOrEqual(12 * few.drop);
   expect(many.again).toBeLessThanOrEqual(12 * few.again);
   expect(many.tickets).toBe(0);
+});
+
+test("the rests between the pages of a dropped bucket are no background work", () => {
+  const cluster = formed("drop of a bucket");
+  const setCopies = (n: number) =>
+    cluster.request(0, "/v1/buckets/b", { method: "PUT", body: JSON.stringify({ n }) });
+  for (let at = 0; at < 20; at++) put(cluster, 0, `${at}`, "v");
+  const { work, clock } = cluster.clusterOf(0).local;
+  const rest = spyOn(work.pace, "rest").mockImplementation(() => clock.sleep(100));
+  const keyCount = contentsOf(cluster, 0).records.size;
+  expect(setCopies(1).status).toBeLessThan(300);
+  cluster.waitFor(
+    "n1 drops keys",
+    () => contentsOf(cluster, 0).records.size < keyCount - 5,
+    60_000,
+  );
+  expect(Math.max(...rest.mock.calls.map(([workMs]) => workMs))).toBeLessThan(50);
 });

@@ -183,6 +183,24 @@ describe("anti-entropy: an exchange", () => {
     expect(RECORD_BYTES_MAX * 4).toBeLessThan(MESSAGE_BYTES_MAX);
   });
 
+  test.each([
+    ["compared pages", { comparePageHashes: 2 }, true],
+    ["streamed pages", { exchangePageRecords: 2 }, false],
+    ["the records of one page", { exchangePageRecords: 2, scanSliceEntries: 1 }, true],
+  ])("the wait for a slow peer is no background work: %s", (_, parameters, hasKeys) => {
+    const cluster = started();
+    const [a, b] = cluster.nodes;
+    const pairsOf = (count, prefix) => keysIn(cluster, 0, count, prefix).map((key) => [key, "v"]);
+    mintAll(a, pairsOf(200, "a"));
+    if (hasKeys) mintAll(b, pairsOf(50, "b"));
+    Object.assign(a.local.parameters, parameters);
+    b.fault = 200;
+    exchange(a, b, { direction: "both" }, [0]);
+    expect(contentOf(a)).toBe(contentOf(b));
+    expect(repairsSent(cluster, "store").length).toBeGreaterThan(3);
+    expect(a.local.work.pace.counters.workMs).toBeLessThan(50);
+  });
+
   test("what is written while nodes exchange is not lost", () => {
     const cluster = started(3);
     const [a, b, c] = cluster.nodes;
