@@ -7,6 +7,12 @@ const MANAGER = "cluster/membership/layout/layout-manager";
 
 export const ABSENCES: readonly PlantedBug[] = [
   {
+    name: "absent-forgets-n",
+    what: "A returning member retires a change of n that it has not stored, and uses the old n again.",
+    foundBy: "absent scenarios",
+    edits: [{ file: `${MANAGER}.ts`, find: "changes.some(isRetired)", replace: "false" }],
+  },
+  {
     name: "absent-not-fenced",
     what: "Replicas accept the requests of a member that was passed over and still uses its old layout.",
     foundBy: "absent scenarios",

@@ -32,7 +32,10 @@ export class ModelNode {
     this.machine = machine;
     this.id = machine.member.id;
     this.view = new ClusterView(machine.state, this.id, new Map());
-    const buckets = { learnFromOne: async () => this.#fetchCopies() };
+    const buckets = {
+      learnFromOne: async () => this.#fetchCopies(this.view.others),
+      learnFrom: async (other: string) => this.#fetchCopies([other]),
+    };
     // The stand-ins have only the parts that the manager uses.
     const [handover, exchange] = [new ModelHandover(cluster, this), buckets] as never[];
     this.manager = new LayoutManager(this.#parts() as never, handover!, exchange!);
@@ -126,8 +129,8 @@ export class ModelNode {
     if (copies.since > this.machine.copies.since) this.machine.copies = copies;
   }
 
-  #fetchCopies(): void {
-    const source = this.view.others.map((id) => this.#cluster.reach(this, id)).find(Boolean);
+  #fetchCopies(sources: readonly string[]): void {
+    const source = sources.map((id) => this.#cluster.reach(this, id)).find(Boolean);
     if (source === undefined) throw new HutchError("unavailable", "No other node is up");
     this.#adopt(source.machine.copies);
   }

@@ -75,6 +75,7 @@ export function runAbsentScenarios(seed: number): string {
     missingMajority(seed);
     onlyReplica(seed);
     missedReplicationFactor(seed);
+    unconfirmedReplicationFactor(seed);
     return "";
   } catch (thrown) {
     return messageOf(thrown);
@@ -245,6 +246,27 @@ function missedReplicationFactor(seed: number): void {
   const isEqual = (key: string): boolean => new Set(cluster.stateOf(near, "b", key)).size === 1;
   cluster.waitFor("all replicas have the writes", () => kept.every(isEqual), CHANGE_MS_MAX);
   for (const key of KEYS) expectStatus(read(cluster, near, key, "QUORUM"), 200, key);
+}
+
+/** A member is cut off in the middle of a change of n. It learns of the end before gossip brings it the bucket. */
+function unconfirmedReplicationFactor(seed: number): void {
+  const cluster = formed(`unconfirmed n/${seed}`, 5, { n: 3 });
+  const [away, near] = [seed % 5, (seed + 1) % 5];
+  for (const index of cluster.present)
+    cluster.clusterOf(index).layouts["buckets"].differs = () => {};
+  const { local } = cluster.clusterOf(away);
+  const factors: number[] = [];
+  local.events.layoutsLearned.on(() => {
+    if (factors.length === 0) cut(cluster, [away]);
+    factors.push(local.view.wantedN(local.buckets.get("b")));
+  });
+  cluster.request(near, "/v1/buckets/b", { method: "PATCH", body: `{"n":5}` });
+  cluster.waitFor("n changes", () => !cluster.clusterOf(near).view.isChanging, CHANGE_MS_MAX);
+  if (!local.view.isChanging) throw new Error("the member was not cut off during the change");
+  cluster.heal();
+  const hasEnded = (): boolean => cluster.clusterOf(near).layouts.current.absences.size === 0;
+  cluster.waitFor("the absence ends", hasEnded, CHANGE_MS_MAX);
+  if (factors.some((n) => n !== 5)) throw new Error(`the member has used n = ${factors.join()}`);
 }
 
 export function formed(seed: string, nodes: number, properties = {}, own: Flags = {}): SimCluster {

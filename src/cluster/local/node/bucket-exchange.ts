@@ -166,6 +166,11 @@ export class BucketExchange implements Mechanism {
     buckets.isUnfetched = false;
   }
 
+  /** Rejects if the node does not respond. */
+  async learnFrom(other: NodeId): Promise<void> {
+    await this.exchange(other);
+  }
+
   private async exchangeWithAny(nodes: readonly NodeId[]): Promise<void> {
     let failure: unknown = new HutchError(
       "unavailable",

@@ -115,7 +115,19 @@ export class LayoutManager {
     if (this.isRemoved(from)) return;
     if (theirs.newest.q !== this.node.identity.q)
       throw new DecodeError("Cannot use layouts of another number of partitions");
+    if (this.wouldForgetCopies(theirs)) await this.buckets.learnFrom(from);
     await this.merge(theirs);
+  }
+
+  /**
+   * A layout retires without an absent member, which has then not stored its change of a replication factor. It would
+   * return to the old factor, whose quorums miss writes. The bucket has to come from the sender, because the member's
+   * own layout may have lost a conflict.
+   */
+  private wouldForgetCopies({ layouts, absences }: LayoutState): boolean {
+    const isRetired = ({ version }: Layout): boolean => version < layouts[0]!.version;
+    const changes = this.current.layouts.filter(({ copies }) => copies !== undefined);
+    return absences.has(this.node.id) && changes.some(isRetired);
   }
 
   get current(): LayoutState {
