@@ -17,6 +17,8 @@ const PASS_OVER_AFTER_MS = 300;
 const GOSSIP_MS = 500;
 const DISK_MS = 10;
 const DELIVERED_SHARE = 0.05;
+/** The buckets travel apart from the layouts, and may come much later. */
+const BUCKETS_FETCHED_SHARE = 0.15;
 const NOTHING = (): void => {};
 
 export class ModelNode {
@@ -153,7 +155,7 @@ export class ModelNode {
     });
   }
 
-  /** Detects failures, and fetches the layouts and the buckets of one other node. */
+  /** Detects failures, and fetches the layouts of one other node, and sometimes its buckets. */
   #gossip(): void {
     const cluster = this.#cluster;
     const { state, others } = this.view;
@@ -166,8 +168,11 @@ export class ModelNode {
     }
     const other = cluster.reach(this, cluster.dice.pick(cluster.running).id);
     if (other !== undefined && !state.removed.has(other.id)) {
-      if (other.machine.state.hash !== state.hash) void this.manager.merge(other.machine.state);
-      this.#adopt(other.machine.copies);
+      if (other.machine.state.hash !== state.hash)
+        this.manager["learn"](other.machine.state, other.id).catch((thrown) =>
+          cluster.expect(thrown),
+        );
+      if (cluster.dice.chance(BUCKETS_FETCHED_SHARE)) this.#adopt(other.machine.copies);
     }
     this.after(cluster.dice.below(GOSSIP_MS), () => this.#gossip());
   }
