@@ -2,7 +2,7 @@
  * Layout changes while members are dead or cut off. `runAbsent` draws plans for the general simulator and its checkers.
  * The scenarios bring about the moments that such plans seldom meet. Each returns what is wrong, "" for nothing.
  */
-import { messageOf } from "../../../src/base/errors.ts";
+import { HutchError, messageOf } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
@@ -248,13 +248,21 @@ function missedReplicationFactor(seed: number): void {
   for (const key of KEYS) expectStatus(read(cluster, near, key, "QUORUM"), 200, key);
 }
 
-/** A member is cut off in the middle of a change of n. It learns of the end before gossip brings it the bucket. */
+/**
+ * A member is cut off in the middle of a change of n. It learns of the end before gossip brings it the bucket, and its
+ * first requests for the bucket fail.
+ */
 function unconfirmedReplicationFactor(seed: number): void {
   const cluster = formed(`unconfirmed n/${seed}`, 5, { n: 3 });
   const [away, near] = [seed % 5, (seed + 1) % 5];
   for (const index of cluster.present)
     cluster.clusterOf(index).layouts["buckets"].differs = () => {};
-  const { local } = cluster.clusterOf(away);
+  const { local, layouts } = cluster.clusterOf(away);
+  const buckets = layouts["buckets"];
+  const learnFrom = buckets.learnFrom.bind(buckets);
+  let failuresLeft = 3;
+  buckets.learnFrom = (other) =>
+    failuresLeft-- > 0 ? Promise.reject(new HutchError("unavailable", "lost")) : learnFrom(other);
   const factors: number[] = [];
   local.events.layoutsLearned.on(() => {
     if (factors.length === 0) cut(cluster, [away]);
@@ -267,6 +275,7 @@ function unconfirmedReplicationFactor(seed: number): void {
   const hasEnded = (): boolean => cluster.clusterOf(near).layouts.current.absences.size === 0;
   cluster.waitFor("the absence ends", hasEnded, CHANGE_MS_MAX);
   if (factors.some((n) => n !== 5)) throw new Error(`the member has used n = ${factors.join()}`);
+  if (failuresLeft >= 0) throw new Error("the member has not asked again for the bucket");
 }
 
 export function formed(seed: string, nodes: number, properties = {}, own: Flags = {}): SimCluster {
