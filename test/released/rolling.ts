@@ -11,7 +11,7 @@ import { BEFORE_FORMAT_5 } from "./releases.ts";
 import { testUnless } from "../harness/skips.ts";
 
 /** Its upgrade has a file of its own, which gets the default build (`scripts/test-run/builds.ts`). */
-export const RELEASE_ON_THE_JIT = "1e439ab";
+export const RELEASE_ON_THE_JIT = "61f98ba";
 
 const KEYS = 40;
 const VERSION_AT = 8;
