@@ -99,6 +99,8 @@ export interface CommandWorld {
   readonly timeoutMs: number;
   /** The limit for keys that commands may write. */
   readonly keyBytesMax: number;
+  /** The setting `redis-multi-key`. Left out: `refuse`. */
+  readonly multiKey?: "refuse" | "split";
   /** Left out where no other client shares the memory and the event loop. */
   readonly guard?: ReadGuard;
 }
@@ -132,6 +134,7 @@ export class BucketCommands {
   readonly world: CommandWorld;
   readonly caller: CommandCaller;
   readonly channels: ChannelScope;
+  readonly client: LeavingClient | undefined;
   #reads: PacedReads;
   #commands: PacedCommands;
   #isQuotaWaived = false;
@@ -149,6 +152,7 @@ export class BucketCommands {
     this.world = world;
     this.bucket = bucket;
     this.caller = caller;
+    this.client = client;
     this.#reads = new PacedReads(world.guard);
     this.#commands = new PacedCommands(world.clock, bucket, client);
   }
