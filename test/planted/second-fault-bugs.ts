@@ -16,6 +16,12 @@ function bug(
 }
 
 export const SECOND_FAULTS: readonly PlantedBug[] = [
+  {
+    name: "catch-up-exchanges-equal-trees",
+    what: "A catch-up takes a round trip for each tree and peer.",
+    foundBy: "catch-up without hints",
+    edits: [{ file: REPAIR, find: "names.has(pairName(peer, tree))", replace: "false" }],
+  },
   bug(
     "catch-up-calls-faulty-node",
     "a node pauses beside one that cannot be called",

@@ -320,8 +320,8 @@ const MOVING: readonly PlantedBug[] = [
     "missed-writes-decide",
     "A returning member serves without the Merkle exchange.",
     "cluster/repair/anti-entropy/anti-entropy.ts",
-    "if (await this.repairTree(tree, options))",
-    "if (missedSinceMs !== undefined || (await this.repairTree(tree, options)))",
+    "if (await this.repairTree(tree, options, isEqual))",
+    "if (missedSinceMs !== undefined || (await this.repairTree(tree, options, isEqual)))",
   ),
   moving(
     "a shipment ends although the limit pauses it for longer than a receiver waits",

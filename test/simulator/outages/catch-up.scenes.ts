@@ -85,6 +85,33 @@ export function runCatchUp(seed: number, nodes = 3, writingMs = 1000): string {
   return hints > 100 && ratio <= 2 && hintsLeft + lost === 0 ? "" : JSON.stringify(figures);
 }
 
+const DISTANCE_MS = 20;
+/** One exchange for each of 256 trees and two peers, eight at a time, takes 96. */
+const ROUND_TRIPS_MAX = 40;
+
+/** A far node has missed a few writes, whose hints have expired. It has to compare all of its trees. */
+export function catchUpWithoutHints(seed: number): string {
+  const flags = { partitions: "256", hintTtlMs: "3s", hintWindowMs: "3s" };
+  const cluster = new SimCluster(`catch-up/${seed}`, { nodes: 3, flags });
+  cluster.world.network.distanceMs = DISTANCE_MS;
+  cluster.form().crash(0);
+  const paths = ["a", "b", "c"].map((key) => `/v1/kv/b/${key}`);
+  for (const path of paths) cluster.request(1, path, { method: "PUT", body: "missed" });
+  cluster.world.run(15_000);
+  if (cluster.hintsAt(1).some(({ count }) => count > 0)) return "the hints have not expired";
+  cluster.restart(0);
+  while (!cluster.isStarted(0) && !cluster.isFailed) cluster.world.run(1);
+  const startMs = cluster.nowMs;
+  while (!cluster.isServing(0) && cluster.nowMs - startMs < READY_MS_MAX) cluster.world.run(10);
+  const roundTrips = Math.round((cluster.nowMs - startMs) / (2 * DISTANCE_MS));
+  const headers = { "X-Consistency": "ONE" };
+  const lost = paths.filter((path) => cluster.request(0, path, { headers }).text !== "missed");
+  return roundTrips <= ROUND_TRIPS_MAX && lost.length === 0
+    ? ""
+    : JSON.stringify({ roundTrips, lost });
+}
+
 export const NAMED_SCENES: Scenes = {
   "catch-up": (seed) => runCatchUp(seed),
+  "catch-up without hints": catchUpWithoutHints,
 };

@@ -1,6 +1,6 @@
 /** A node that comes back catches up as fast as it can take hints (docs/decisions/failures.md#catching-up). */
 import { expect, test } from "bun:test";
-import { CatchUpRun, runCatchUp } from "./catch-up.scenes.ts";
+import { CatchUpRun, catchUpWithoutHints, runCatchUp } from "./catch-up.scenes.ts";
 import { freshSeeds } from "../../support/fresh-seeds.ts";
 
 const seed = freshSeeds(1)[0]!;
@@ -18,3 +18,6 @@ test(`a node catches up while clients go on writing at full speed: seed ${seed}`
   expect(ratio).toBeLessThan(8);
   expect([hintsLeft, lost]).toEqual([0, 0]);
 });
+
+test(`a catch-up without hints takes no round trip for a tree that is equal: seed ${seed}`, () =>
+  expect(catchUpWithoutHints(seed)).toBe(""));

@@ -317,7 +317,7 @@ export class AntiEntropy implements Mechanism {
 
   /**
    * Repairs local partitions from all of their other replicas that are up and can be called. A lossy one is asked only
-   * if the others do not suffice.
+   * if the others do not suffice. Equal trees are found in pages, so the round trips grow with the trees that differ.
    *
    * @returns true if, for each tree, enough replicas completed the exchange to cover every acknowledged write.
    * Otherwise the caller retries, which resumes where this call ended.
@@ -326,15 +326,44 @@ export class AntiEntropy implements Mechanism {
     const owners = this.otherOwners(new Set(partitions));
     const { missedSinceMs, progress = { done: 0, total: 0 } } = options;
     progress.total = owners.length;
+    const equalTrees = new Map<NodeId, Promise<ReadonlySet<string>>>();
+    const isEqual: EqualityTest = async (peer, tree) => {
+      // The trees do not know of a range that is lost.
+      if (options.heal !== undefined) return false;
+      const names = await equalTrees.getOrInsertComputed(peer, () => this.equalTreesOf(peer));
+      return names.has(pairName(peer, tree));
+    };
     await forEachConcurrently(EXCHANGES_MAX, owners, async (tree) => {
-      if (missedSinceMs !== undefined) await this.fetchMissed(tree, missedSinceMs);
-      if (await this.repairTree(tree, options)) progress.done++;
+      if (missedSinceMs !== undefined) await this.fetchMissed(tree, missedSinceMs, isEqual);
+      if (await this.repairTree(tree, options, isEqual)) progress.done++;
     });
     return progress.done === progress.total && !this.isStopped;
   }
 
+  /** By `pairName`. After a failure of the peer, its remaining trees are left to their exchanges. */
+  private async equalTreesOf(peer: NodeId): Promise<ReadonlySet<string>> {
+    const names = new Set<string>();
+    const trees = treesSharedWith(this.node, peer);
+    const { rootsPageTrees } = this.node.parameters;
+    try {
+      for (let i = 0; i < trees.length; i += rootsPageTrees) {
+        const some = trees.slice(i, i + rootsPageTrees);
+        const replies = await this.compareRoots(peer, some);
+        for (const [at, tree] of some.entries())
+          if (replies[at] === "equal") names.add(pairName(peer, tree));
+      }
+    } catch (thrown) {
+      if (!isExpected(thrown)) throw thrown;
+    }
+    return names;
+  }
+
   /** The serving replicas take turns by partition. After a failure, the exchange that follows does the work. */
-  private async fetchMissed({ tree }: SharedTree, sinceMs: number): Promise<void> {
+  private async fetchMissed(
+    { tree }: SharedTree,
+    sinceMs: number,
+    isEqual: EqualityTest,
+  ): Promise<void> {
     const { view, peers, id, cluster } = this.node;
     const isSource = (peer: NodeId): boolean =>
       peer !== id &&
@@ -343,7 +372,7 @@ export class AntiEntropy implements Mechanism {
       !cluster.aside.isLossy(peer);
     const sources = view.owners(tree.partition, tree.n).filter(isSource);
     const peer = sources[tree.partition % sources.length];
-    if (peer === undefined) return;
+    if (peer === undefined || (await isEqual(peer, tree))) return;
     const fetching = new MissedWrites(this.side, this.callsTo(peer), tree, sinceMs).run();
     this.inFlight.set(fetching, pairName(peer, tree));
     const result = await fetching.finally(() => this.inFlight.delete(fetching));
@@ -351,7 +380,11 @@ export class AntiEntropy implements Mechanism {
     this.log.totals.keysReceived += result.keysReceived;
   }
 
-  private async repairTree({ tree, others }: SharedTree, options: RepairOptions): Promise<boolean> {
+  private async repairTree(
+    { tree, others }: SharedTree,
+    options: RepairOptions,
+    isEqual: EqualityTest,
+  ): Promise<boolean> {
     const { heal, hasForgotten = heal !== undefined } = options;
     const how = { direction: "both", isBulk: true, isVerified: true, heal } as const;
     const mayHoldDeleted = hasForgotten || this.node.data.state.owesComparison;
@@ -365,7 +398,7 @@ export class AntiEntropy implements Mechanism {
       const isSpare = complete >= needed && !this.node.view.isChanging;
       if (isSpare && this.node.cluster.aside.isLossy(peer)) continue;
       asked++;
-      const result = await this.exchange(peer, tree, how);
+      const result = (await isEqual(peer, tree)) ? EQUAL : await this.exchange(peer, tree, how);
       // An intact node has no deleted keys to withdraw, and a verdict may need its vote as a serving replica.
       if (mayHoldDeleted ? result.isComplete : result.isCompleteButForVerdicts) complete++;
       if (result.isSettled) heard++;
@@ -454,6 +487,11 @@ function witnessesNeeded(otherCount: number, hasForgotten: boolean): number {
 function isDifference(reply: RootReply): boolean {
   return reply === "differs" || reply.startsWith("empty");
 }
+
+/** Whether the peer's tree was equal to the local one at some time during this repair. */
+type EqualityTest = (peer: NodeId, tree: TreeId) => Promise<boolean>;
+
+const EQUAL = { isComplete: true, isCompleteButForVerdicts: true, isSettled: true } as const;
 
 interface SharedTree {
   readonly tree: TreeId;
