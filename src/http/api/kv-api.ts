@@ -100,7 +100,7 @@ interface KeyApi {
 
 interface ListingApi {
   /**
-   * All keys after `after` (empty: from the start), in byte order, deleted ones included, from one snapshot.
+   * All keys with `prefix` after `after` (empty: all), in byte order, deleted ones included, from one snapshot.
    * Throws at the end where some cannot be read; with `isWhole` before the first key that may follow a missing one.
    */
   export(
@@ -108,6 +108,7 @@ interface ListingApi {
     after: Uint8Array,
     isWhole?: boolean,
     signal?: AbortSignal,
+    prefix?: Uint8Array,
   ): AsyncIterable<ExportedKey>;
   /** Throws `too-old`, and `not-implemented` while a node runs an older version. Ends with the node. */
   watch(bucket: string, request: WatchRequest): Promise<WatchEvents>;

@@ -54,8 +54,10 @@ export class ListingRequests {
     after: Uint8Array,
     isWhole = false,
     signal?: AbortSignal,
+    prefix?: Uint8Array,
   ): AsyncIterable<ExportedKey> {
-    return this.#listing.export(this.#listable(bucketName, "export"), after, isWhole, signal);
+    const bucket = this.#listable(bucketName, "export");
+    return this.#listing.export(bucket, after, isWhole, signal, prefix);
   }
 
   /** Throws `too-old`, and `not-implemented` while a node runs an older version. */

@@ -130,8 +130,8 @@ export class Listing {
   }
 
   /**
-   * Every key after `after`, with tombstones in place of expired values. Lost data is reported at the end, after all
-   * readable keys.
+   * Every key with `prefix` after `after`, with tombstones in place of expired values. Lost data is reported at the
+   * end, after all readable keys.
    *
    * @param isWhole a gap is reported at once: a reader that continues after its last key would miss it otherwise
    */
@@ -140,10 +140,12 @@ export class Listing {
     after: Uint8Array,
     isWhole = false,
     signal?: AbortSignal,
+    prefix: Uint8Array = EMPTY_BYTES,
   ): AsyncGenerator<ExportedKey> {
-    const lower = after.length === 0 ? after : concatBytes(after, ZERO);
+    const lower = greater(prefix, after.length === 0 ? after : concatBytes(after, ZERO));
+    const upper = prefix.length === 0 ? undefined : prefixSuccessor(prefix);
     const expiredByMs = trimmedByMs(this.node);
-    using scan = this.scan(bucket, { lower, upper: undefined }, false, Infinity);
+    using scan = this.scan(bucket, { lower, upper }, false, Infinity);
     using turn = new ExportTurn(this.node.clock, this.exportTurns);
     try {
       for (const slice = Turns.of(this.node.clock).begin(bucket.name); ; scan.next()) {
