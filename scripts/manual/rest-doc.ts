@@ -53,19 +53,20 @@ hutch: a cluster of 3 nodes is running
 
 const TAIL = `## Options that a route does not take
 
-One rule holds for all routes on keys or on a bucket. It covers headers, parameters, and the fields of a body that the route does not expect.
+One rule holds for all routes on keys or on a bucket, and for all others that change something. It covers headers, parameters, and the fields of a body that the route does not expect.
 
 | the option | examples | result |
 | --- | --- | --- |
-| would prevent or narrow a write | \`?dry-run=1\` on a DELETE, a condition on a batch, \`?after\` on a deletion by prefix | HTTP 400, and nothing is changed |
+| would prevent or narrow a write | \`?dry-run=1\` on a DELETE or a drain, a condition on a batch, \`?after\` on a deletion by prefix, \`?bucket\` on a repair | HTTP 400, and nothing is changed |
 | is a misspelt parameter of the route | \`?tll=60\` on a PUT | HTTP 400 |
 | cannot change the result | a TTL or an idempotency key on a read, a timeout, your own parameter on one key | nothing |
-| is any other, or a near spelling | \`?prefix\` on an export, \`Idempotency-Key\` on an import, \`X-Consistency-Level\` | The request is served without it, and \`X-Ignored\` names it. The node logs \`option_ignored\` once for each route and option. |
+| is any other, or a near spelling | \`?limit\` on an export, \`Idempotency-Key\` on a restore, \`X-Consistency-Level\` | The request is served without it, and \`X-Ignored\` names it. The node logs \`option_ignored\` once for each route and option. |
 
 - The first row applies to no read, and to no level, session, TTL or idempotency key. So a wrapper may send these with every call.
 - An option that is empty or off counts as absent, but a bare or empty \`dry-run\` is on. \`If-Match\` and \`If-None-Match\` are refused even when empty.
 - \`?reverse\`, \`?values\` and \`?explain\` need no value. \`?force\` and \`?all\` do.
-- The query of a Redis command in the path holds further arguments of that command.
+- The query of a Redis command in the path holds further arguments of that command, as in \`?EX=100\`. A command that writes refuses \`dry-run\` and the \`if-\` conditions there, with any value.
+- The preview of a layout changes nothing, so it takes \`dry-run\`.
 
 ## Unusual keys and requests
 

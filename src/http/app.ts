@@ -138,7 +138,7 @@ const KNOWN_PARAMETERS: ReadonlySet<string> = new Set(
 function ruleOf(route: Route, audit: Audit): HandlerRule {
   const { query } = route;
   const rule = plainRule(route);
-  const placed = isOfOneNode(route) ? atNamedNode(route.handle) : route.handle;
+  const placed = isOfOneNode(route) ? atNamedNode(route) : route.handle;
   const strict = rule.options.around(placed);
   const handle = isAct(route) || route.isAudited === true ? audit.around(strict) : strict;
   return { ...rule, handle: query === undefined ? handle : afterQuery(query, handle) };

@@ -5,6 +5,7 @@ import { z } from "zod";
 import { PROBLEM_MEDIA_TYPE } from "./text/problem.ts";
 import { PROBLEM_KINDS } from "../base/errors.ts";
 import type { Handler, Route } from "./exchange/route.ts";
+import { dataUseOf } from "./exchange/option-rule.ts";
 import { utf8 } from "../base/bytes.ts";
 import { bytesAnswer, typedHeaders } from "./exchange/answers.ts";
 import { RESPONSE_HEADERS, type ResponseHeader } from "./exchange/response-headers.ts";
@@ -171,8 +172,8 @@ function answersOf(route: Route, { bodies, headers = [] }: Operation): Json {
   );
 }
 
-function ofData({ data }: Route): ResponseHeader[] {
-  return data === undefined ? [] : ["X-Ignored"];
+function ofData(route: Route): ResponseHeader[] {
+  return dataUseOf(route) === undefined ? [] : ["X-Ignored"];
 }
 
 function responseOf(

@@ -15,7 +15,7 @@ beforeAll(async () => {
 afterAll(() => node.close());
 
 const read = (path: string) => node.send(NODE_URL + path, { method: "GET" });
-const ON_DATA = ROUTES.filter(({ data }) => data !== undefined);
+const ON_DATA = ROUTES.filter(({ data }) => data !== undefined && data.target !== "nodes");
 const nameOf = ({ method, path }) => `${method} ${path}`;
 const FUTURE = "2099-01-01T00:00:00Z";
 const PAST = "Mon, 01 Jan 2001 00:00:00 GMT";

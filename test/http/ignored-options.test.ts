@@ -1,6 +1,7 @@
 /** Options that a route does not take, case by case. `test/http/every-option.test.ts` walks all routes. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { BATCH_TYPE, decodeGroup, encodeGroup } from "../../src/base/encoding/batch-groups.ts";
+import { ROUTES } from "../../src/http/routes.ts";
 import { loggerTo } from "../../src/ports/logger.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
 import { type LocalNode, NODE_URL, startLocalNode } from "../client/local-node.ts";
@@ -77,12 +78,54 @@ describe("an option that would prevent or narrow a write", () => {
         { "If-Unmodified-Since": "Mon, 01 Jan 2001 00:00:00 GMT" },
       ],
       ["POST /redis/kept?dry-run=1", '["DEL","a"]'],
+      ...["dry-run=1", "dryRun", "dry-run=0", "if-match=x"].map((query) => [
+        `POST /redis/kept/del/a?${query}`,
+      ]),
+      ["GET /redis/kept/del/a?dry-run=1", undefined, { Authorization: "any" }],
+      ["POST /redis/kept/flushdb?dry-run=1"],
     ].map((request) => [request]),
   )("%j is refused, and nothing changes", async (request) => {
     await send("PUT /v1/kv/kept/a", "old");
     expect(await told(...request)).toBe("400");
     expect(await (await send("GET /v1/kv/kept/a")).text()).toBe("old");
     expect((await (await send("GET /v1/deletions/kept")).json()).deletions).toEqual([]);
+  });
+
+  test.each(
+    ROUTES.filter(({ method, data }) => method !== "GET" && data === undefined).map(
+      ({ method, path, body }) => [`${method} ${path.replaceAll(/\{\w+\}/g, "x")}`, body],
+    ),
+  )("is refused by %s, which begins no job", async (line, body) => {
+    for (const request of [
+      ...["dry-run=1", "dryRun", "bucket=b", "prefix=a", "nodes=n2"].map((query) => [
+        `${line}?${query}`,
+      ]),
+      [line, undefined, { "X-Dry-Run": "1" }],
+      ...(body ? [] : ["dry-run=1", "node=n2"].map((form) => [line, form])),
+    ])
+      expect(await (await send(...request)).json()).toMatchObject({
+        status: 400,
+        detail: expect.stringMatching(/^Cannot (obey|use the parameter "nodes")/),
+      });
+    expect((await (await send("GET /v1/admin/jobs")).json()).jobs).toEqual([]);
+  });
+
+  test("leaves a preview its `dry-run`, a Redis command its options, and a named node its job", async () => {
+    await send("POST /redis/own/set/k/v?EX=7200");
+    expect(await livesOf("own")).toEqual({ k: 2 });
+    const cluster = formed("named");
+    const answerTo = (path: string, body: string) => {
+      const headers = { "Content-Length": `${body.length}` };
+      const answer = cluster.request(0, path, { method: "POST", headers, body: Buffer.from(body) });
+      return [answer.status, answer.headers.get("X-Ignored")];
+    };
+    const { id } = cluster.json(0, "/v1/cluster/nodes").nodes[1];
+    const changes = JSON.stringify({ changes: [{ id, weight: 2 }] });
+    expect(answerTo("/v1/cluster/layout/preview?dry-run=1", changes)).toEqual([200, null]);
+    expect(answerTo(`/v1/admin/flush?node=${id}&dry-run=0`, "{}")).toEqual([202, null]);
+    expect(cluster.json(1, "/v1/admin/jobs").jobs).toMatchObject([{ kind: "flush" }]);
+    const limit = '{"bytesPerSecond":0}';
+    expect(answerTo(`/v1/cluster/transfer/limit?node=${id}`, limit)).toEqual([400, null]);
   });
 
   test("passes if it is off or empty, the caller's own, or on a read", async () => {
@@ -164,6 +207,26 @@ describe("an option with one obvious meaning", () => {
     expect([first.key, first.value]).toEqual(["a", undefined]);
   });
 
+  test("an export has only the keys with its `prefix`, in each kind of bucket", () => {
+    const cluster = formed("prefix", { flags: { gcDelay: "1h" } });
+    const put = (path: string, body: string) => {
+      const { status, text } = cluster.request(0, path, { method: "PUT", body: Buffer.from(body) });
+      expect(status, text).toBeLessThan(300);
+    };
+    for (const [bucket, kind] of Object.entries({ plain: {}, strong: { strong: true } })) {
+      put(`/v1/buckets/${bucket}`, JSON.stringify(kind));
+      for (const key of ["ann/1", "bob", "bob/1", "bob/2", "bob0"])
+        put(`/v1/kv/${bucket}/${key}`, "v");
+      const exported = (query: string) =>
+        cluster.request(1, `/v1/export/${bucket}?${query}`).text.match(/(?<="key":")[^"]+/g) ?? [];
+      expect(exported("prefix=bob/")).toEqual(["bob/1", "bob/2"]);
+      expect(exported("prefix=bob/&after=a")).toEqual(["bob/1", "bob/2"]);
+      expect(exported("prefix=bob/&after=bob/1&whole=1")).toEqual(["bob/2"]);
+      expect(exported("prefix=bob/&after=c")).toEqual([]);
+      expect(exported("prefix=")).toHaveLength(5);
+    }
+  });
+
   test("a watch resumes after `?last-event-id`, and names one that is invalid", async () => {
     await send("PUT /v1/kv/watched/missed", "1");
     const backlogOf = async (query: string) => {
@@ -201,21 +264,16 @@ describe("any other option", () => {
     const f = fixture({ logger, origins: ["https://app.example"] });
     for (let round = 0; round < 3; round++) {
       const own = Array.from({ length: 12 }, (_, index) => `own${round}-${index}=1`).join("&");
-      const query = `prefix=secret&%0D%0Ax:%E2%82%AC=1&${"x".repeat(999)}=1&${own}`;
+      const query = `start=secret&%0D%0Ax:%E2%82%AC=1&${"x".repeat(999)}=1&${own}`;
       const { headers } = await f.send(`GET /v1/export/b?${query}`, null, {
         Origin: "https://app.example",
       });
       const names = headers.get("X-Ignored").split(", ");
-      expect([names.length, ...names.slice(0, 3)]).toEqual([
-        8,
-        "?prefix",
-        "?...",
-        `?own${round}-0`,
-      ]);
+      expect([names.length, ...names.slice(0, 3)]).toEqual([8, "?start", "?...", `?own${round}-0`]);
       expect(headers.get("Access-Control-Expose-Headers")).toContain("x-ignored");
     }
     expect(lines.filter((line) => line.startsWith("option"))).toEqual([
-      "option_ignored ?prefix",
+      "option_ignored ?start",
       "option_ignored ?...",
     ]);
   });

@@ -144,6 +144,7 @@ export const clusterRoutes: readonly Route[] = [
     ...LAYOUT_CHANGE,
     path: `${LAYOUT}/preview`,
     summary: "Preview the data that changes would move, without staging them",
+    data: { target: "nodes", writes: "never", tolerates: ["consistency", "dry-run"] },
     handle: async (exchange) => {
       const changes = await changesOf(exchange);
       return jsonAnswer(exchange, await exchange.services.admin.layout.preview(changes));

@@ -34,7 +34,7 @@ export interface CallRule {
 interface OptionNotes {
   /** For `X-Ignored`. */
   readonly names: string[];
-  readonly narrowing: (readonly [name: string, option: string])[];
+  readonly narrowing: (readonly [name: string, option: string | undefined])[];
   isRefused: boolean;
 }
 

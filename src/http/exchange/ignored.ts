@@ -40,8 +40,12 @@ export function ignoreIfGiven(exchange: Exchange, header: string, parameter: str
     ignore(exchange, `?${parameter}`, parameter);
 }
 
-/** Notes an option that would prevent or narrow a write. It counts as ignored unless `requireUnnarrowed` is called. */
-export function noteNarrowing(exchange: Exchange, name: string, option: string): void {
+/**
+ * Notes an option that would prevent or narrow a write. It counts as ignored unless `requireUnnarrowed` is called.
+ *
+ * @param option `undefined` if a read takes it as an argument, and so does not ignore it
+ */
+export function noteNarrowing(exchange: Exchange, name: string, option: string | undefined): void {
   const { narrowing } = notesOf(exchange);
   if (narrowing.length < IGNORED_NAMES_MAX) narrowing.push([name, option]);
 }
@@ -54,7 +58,7 @@ export function requireUnnarrowed({ optionNotes: notes, routeName }: Exchange): 
   throw new HutchError(
     "bad-request",
     `Cannot obey "${shownName(name)}": ${routeName} does not take it in this form, and would write without it; ` +
-      "nothing was changed; /v1/openapi.json has the options of each route",
+      "nothing was changed; leave it out to write all the same; /v1/openapi.json has the options of each route",
   );
 }
 
@@ -66,8 +70,9 @@ export function withIgnored(
   if (answer instanceof Promise) return answer.then((response) => withIgnored(exchange, response));
   const notes = exchange.optionNotes;
   if (notes === undefined || notes.isRefused) return answer;
-  for (const [name, option] of notes.narrowing) ignore(exchange, name, option);
-  answer.headers.set("X-Ignored", notes.names.join(", "));
+  for (const [name, option] of notes.narrowing)
+    if (option !== undefined) ignore(exchange, name, option);
+  if (notes.names.length > 0) answer.headers.set("X-Ignored", notes.names.join(", "));
   return answer;
 }
 

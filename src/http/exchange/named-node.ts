@@ -25,12 +25,12 @@ export function isOfOneNode({ headers }: Pick<Route, "headers">): boolean {
 }
 
 /** Runs `handle` locally, or forwards the request to the node that it names. */
-export function atNamedNode(handle: Handler): Handler {
+export function atNamedNode({ handle, body }: Route): Handler {
   return async (exchange, context) => {
     const name = exchange.option("x-node", "node");
     if (name === undefined || name === exchange.services.kv.nodeId)
       return handle(exchange, context);
-    const answer = await passOn(exchange, name);
+    const answer = await passOn(exchange, name, body !== undefined);
     if (answer !== undefined) return answer;
     throw new HutchError(
       "bad-request",
@@ -40,12 +40,18 @@ export function atNamedNode(handle: Handler): Handler {
 }
 
 /** Forwards the request and returns the response; `undefined` if no node has that name. */
-export async function passOn(exchange: Exchange, name: string): Promise<Response | undefined> {
+export async function passOn(
+  exchange: Exchange,
+  name: string,
+  takesBody = false,
+): Promise<Response | undefined> {
   const { request, grant, services, url, pathStart } = exchange;
   const { others, bodies, limits } = services;
   // The other node knows nothing of the token.
   if (grant?.isScoped === true)
     throw forbidden("the token is good for some places only, and another node is asked for all");
+  // The rule on options has read the body of a route that takes none.
+  const hasBody = takesBody && request.body !== null;
   const passed: PassedRequest = {
     method: request.method,
     target: url.slice(pathStart),
@@ -53,7 +59,7 @@ export async function passOn(exchange: Exchange, name: string): Promise<Response
       const value = request.headers.get(header);
       return value === null ? [] : [{ name: header, value }];
     }),
-    body: request.body === null ? EMPTY_BYTES : await bodies.read(exchange, limits.jsonBytesMax),
+    body: hasBody ? await bodies.read(exchange, limits.jsonBytesMax) : EMPTY_BYTES,
   };
   const answer = await others?.pass(name, passed);
   if (answer === undefined) return undefined;

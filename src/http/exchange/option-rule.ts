@@ -1,5 +1,5 @@
 /**
- * The one rule for an option that a route on data does not declare.
+ * The one rule for an option that a route does not declare. It covers routes on data, and all that change something.
  *
  *   it would prevent or narrow a write     HTTP 400, before anything is changed
  *   it cannot change the outcome           nothing happens
@@ -8,7 +8,7 @@
  * Programs rely on being served, so no read is refused, and no level, session, TTL or idempotency key: wrappers send
  * these with every call. An option that is off or empty counts as absent, except that a bare or empty `dry-run` is on.
  *
- * On every route but a GET, also outside the data, a partial body is refused, and so is an ETag where no key has one.
+ * On every route but a GET, a partial body is refused, and so is an ETag where no key has one.
  */
 import { utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
@@ -18,18 +18,21 @@ import { OPTION_HEADERS, OPTION_OF_SPELLING } from "../request/option-names.ts";
 import { bodyFields } from "../text/body-fields.ts";
 import type { Exchange } from "./exchange.ts";
 import { ignore, noteNarrowing, requireUnnarrowed } from "./ignored.ts";
-import type { Handler, Route, Target } from "./route.ts";
+import type { DataUse, Handler, Route, Target } from "./route.ts";
 
 /** A body on a route that takes none is searched for options up to this size. A longer one is only named. */
 export const STRAY_BODY_BYTES_MAX = 16 * 1024;
 
-/** These prevent or narrow any write. */
-const CONDITIONS = ["dry-run", "if-match", "if-none-match", "if-unmodified-since", "dot"];
+/** These prevent any write. No Redis command has an option of such a name. */
+const WRITE_GUARDS = ["dry-run", "if-match", "if-none-match", "if-unmodified-since"];
+const CONDITIONS = [...WRITE_GUARDS, "dot"];
 /** These narrow a write to a range. Beside a key they are the caller's own. */
 const RANGE = [
   ...["prefix", "start", "end", "after", "cursor", "limit", "delimiter"],
   ...["key", "since", "from", "until"],
 ];
+/** These narrow what a route does to nodes. */
+const PLACES = ["node", "nodes", "bucket", "buckets"];
 /** A node bounds its own waits, and a fresh result meets any staleness bound. */
 const HARMLESS = ["timeout", "max-staleness"];
 /** The options of writes, and a byte range, since the status shows that the response is whole. */
@@ -41,6 +44,9 @@ const HARMLESS_ON_READS = [
 const COMMON = ["consistency", "session", "context", "ttl", "idempotency-key", "meta"];
 const META_HEADER = "x-meta-";
 const META_PARAMETER = "meta-";
+
+/** A client sends its level with every call. */
+const CHANGE_OF_NODES: DataUse = { target: "nodes", writes: "always", tolerates: ["consistency"] };
 
 type RouteOptions = Pick<Route, "method" | "headers" | "query" | "parameters" | "body" | "data">;
 
@@ -61,8 +67,14 @@ export function parametersOf({ headers, query, parameters }: RouteOptions): stri
   return [...Object.keys({ ...query?.shape, ...parameters?.shape }), ...twins];
 }
 
+/** A new route is under the rule without saying so. Returns `undefined` for a GET outside the data, which is not. */
+export function dataUseOf({ method, data }: RouteOptions): DataUse | undefined {
+  return data ?? (method === "GET" ? undefined : CHANGE_OF_NODES);
+}
+
 export class OptionRule {
   readonly #route: RouteOptions;
+  readonly #data: DataUse | undefined;
   readonly #headers: ReadonlySet<string>;
   readonly #parameters: ReadonlySet<string>;
   readonly #knownParameters: ReadonlySet<string>;
@@ -74,8 +86,10 @@ export class OptionRule {
 
   /** @param knownParameters those of all routes on data */
   constructor(route: RouteOptions, knownParameters: ReadonlySet<string>) {
-    const { method, headers, data } = route;
+    const { headers } = route;
+    const data = dataUseOf(route);
     this.#route = route;
+    this.#data = data;
     this.#headers = new Set(Object.keys(headers?.shape ?? {}));
     this.#parameters = new Set(parametersOf(route));
     this.#knownParameters = knownParameters;
@@ -87,10 +101,9 @@ export class OptionRule {
       ...(data?.tolerates ?? []),
     ]);
     this.#takesCommon =
-      data === undefined
-        ? method === "GET"
-        : data.target === "key" &&
-          COMMON.every((option) => this.#parameters.has(option) || this.#tolerated.has(option));
+      data === undefined ||
+      (data.target === "key" &&
+        COMMON.every((option) => this.#parameters.has(option) || this.#tolerated.has(option)));
   }
 
   /** True if the request needs no `check`, and its response no `X-Ignored`. This is the hot path. */
@@ -101,15 +114,15 @@ export class OptionRule {
 
   /** @throws HutchError `bad-request` */
   check(exchange: Exchange): void {
-    const { method, data } = this.#route;
-    if (method !== "GET" && data?.hasItems !== true) this.#refuseVersions(exchange);
+    const data = this.#data;
     if (data === undefined) return;
+    if (this.#route.method !== "GET" && data.hasItems !== true) this.#refuseVersions(exchange);
     const target = this.#targetOf(exchange);
     exchange.request.headers.forEach((value, name) => {
       const given = this.#headers.has(name) ? undefined : givenAsHeader(name, value);
       if (given !== undefined) this.#judge(exchange, target, given);
     });
-    if (exchange.hasQuery && target !== "command") this.#checkQuery(exchange, target);
+    if (exchange.hasQuery) this.#checkQuery(exchange, target);
     if (data.writes === "always") requireUnnarrowed(exchange);
   }
 
@@ -138,17 +151,21 @@ export class OptionRule {
   }
 
   #targetOf({ path }: Exchange): Target {
-    const target = this.#route.data?.target ?? "key";
+    const target = this.#data?.target ?? "key";
     return typeof target === "string" ? target : target(path);
   }
 
   #checkQuery(exchange: Exchange, target: Target): void {
-    const isWrite = this.#route.data?.writes === "always";
+    const isWrite = this.#data?.writes === "always";
     const query = isWrite ? exchange.query : attempt(HutchError, () => exchange.query);
     if (query === undefined) return ignore(exchange, "?...", "");
-    for (const [name, value] of query.entries())
-      if (!this.#parameters.has(name))
-        this.#judge(exchange, target, this.#givenAsParameter(`?${name}`, name, value));
+    for (const [name, value] of query.entries()) {
+      if (this.#parameters.has(name)) continue;
+      const given = this.#givenAsParameter(`?${name}`, name, value);
+      if (target !== "command") this.#judge(exchange, target, given);
+      // Even one that is off would become arguments, such as further keys of a `DEL`.
+      else if (WRITE_GUARDS.includes(given.option)) noteNarrowing(exchange, given.name, undefined);
+    }
   }
 
   async #checkBody(exchange: Exchange): Promise<void> {
@@ -182,8 +199,10 @@ export class OptionRule {
       const isNearSpelling = parameter !== twinOf(OPTION_HEADERS[spelled]);
       return { name, option: spelled, isNearSpelling, value };
     }
-    const option = this.#knownParameters.has(parameter) ? parameter : "";
-    return { name, option, isNearSpelling: false, value };
+    const isKnown =
+      this.#knownParameters.has(parameter) ||
+      (this.#data?.target === "nodes" && PLACES.includes(parameter));
+    return { name, option: isKnown ? parameter : "", isNearSpelling: false, value };
   }
 
   #judge(exchange: Exchange, target: Target, given: Given): void {
@@ -197,14 +216,16 @@ export class OptionRule {
 
   #narrows(target: Target, given: Given): boolean {
     const { option, isNearSpelling, value } = given;
-    if (this.#route.data?.writes === "never" || isOff(given)) return false;
+    if (this.#data?.writes === "never" || isOff(given)) return false;
     if (option === "dry-run") return true;
     if (value === undefined || this.#tolerated.has(option)) return false;
     // A touch replaces no version, so a context does not narrow it.
     if (option === "context") return target !== "key" && !isNearSpelling;
     // Beside a body, this is the separator of a table, which an import detects by itself.
     if (option === "delimiter" && this.#route.body !== undefined) return false;
-    return CONDITIONS.includes(option) || (target === "range" && RANGE.includes(option));
+    if (target === "nodes" && PLACES.includes(option)) return true;
+    const isWide = target === "range" || target === "nodes";
+    return CONDITIONS.includes(option) || (isWide && RANGE.includes(option));
   }
 }
 

@@ -37,12 +37,12 @@ export interface RouteCost {
 }
 
 /**
- * What a request addresses: one key, the keys or the bucket that it names, all keys of a range, or a Redis command
- * whose arguments include the query.
+ * What a request addresses: one key, the keys or the bucket that it names, all keys of a range, a Redis command whose
+ * arguments include the query, or nodes with all their data.
  */
-export type Target = "key" | "named" | "range" | "command";
+export type Target = "key" | "named" | "range" | "command" | "nodes";
 
-/** What the rule for undeclared options (`option-rule.ts`) needs to know of a route on data. */
+/** What the rule for undeclared options (`option-rule.ts`) needs to know of a route. */
 export interface DataUse {
   /** A function gets the path of the request. */
   readonly target: Target | ((path: string) => Target);
@@ -70,7 +70,7 @@ export interface Route {
   readonly checksScopes?: boolean;
   /** Whether it is audited although it changes nothing, because it shows secrets or a whole bucket. */
   readonly isAudited?: boolean;
-  /** Every route on keys or on a bucket has it. */
+  /** Every route on keys or on a bucket has it. Any other one counts as a change of nodes, unless it is a GET. */
   readonly data?: DataUse;
   readonly summary: string;
   /** Request headers that it knows, as a schema of an object. */

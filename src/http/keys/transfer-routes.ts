@@ -73,6 +73,7 @@ import { OPERATION_COST_MS } from "../../quorum/call-cost.ts";
 import { addCost } from "../exchange/request-cost.ts";
 
 export const EXPORT_QUERY = z.object({
+  prefix: z.string().optional().describe("only the keys that start with these bytes"),
   after: z.string().optional().describe("resumes after this key"),
   whole: spelledSwitch()
     .optional()
@@ -143,13 +144,15 @@ export function exportBucket(exchange: Exchange): Promise<Response> {
   requireType(exchange.header("accept"), [NDJSON_TYPE, "application/json"]);
   checkOptions(exchange, bucket);
   const after = exchange.query.bytes("after") ?? EMPTY_BYTES;
-  return ndjsonAnswer(exchange, exportLines(exchange, bucket, after));
+  const prefix = exchange.query.bytes("prefix") ?? EMPTY_BYTES;
+  return ndjsonAnswer(exchange, exportLines(exchange, bucket, after, prefix));
 }
 
 async function* exportLines(
   exchange: Exchange,
   bucket: string,
   after: Uint8Array,
+  prefix: Uint8Array,
 ): AsyncGenerator<unknown, void, undefined> {
   const isWhole = exchange.query.flag("whole");
   for await (const { key, record } of exchange.services.kv.listings.export(
@@ -157,6 +160,7 @@ async function* exportLines(
     after,
     isWhole,
     exchange.signal,
+    prefix,
   )) {
     exchange.grant?.requirePrefix(bucket, EMPTY_BYTES);
     yield { ...keyMember(key), record };
