@@ -3,10 +3,12 @@
  * Loaded scripts are sent to the other nodes (`cluster/whole-buckets/broadcast/shared-scripts.ts`). A node that
  * has just started may not know them; clients send the text when they get `NOSCRIPT`.
  */
+import { MANY } from "./commands/command.ts";
+import { expectWords } from "./commands/command-table.ts";
 import { compiledScript } from "./lua/script.ts";
 import { CommandError, OK, type Reply } from "./reply.ts";
 import { sha1Hex } from "./sha1.ts";
-import { SYNTAX_ERROR, type Words } from "./words.ts";
+import { SYNTAX_ERROR, type Words, expectFlushMode } from "./words.ts";
 import { cacheShareBytes } from "../ports/memory-shares.ts";
 import type { MemoryPressure } from "../ports/memory.ts";
 
@@ -69,10 +71,13 @@ export class Scripts {
     const hashes = words.from(1);
     switch (words.upper(0)) {
       case "LOAD":
+        expectWords("script|load", hashes.length, [1, 1]);
         return this.load(words.text(1));
       case "EXISTS":
+        expectWords("script|exists", hashes.length, [1, MANY]);
         return hashes.map((hash) => Number(this.#sources.has(hash.toLowerCase())));
       case "FLUSH":
+        expectFlushMode(words.from(1));
         this.#sources.clear();
         this.#bytes = 0;
         return OK;

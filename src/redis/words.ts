@@ -53,6 +53,15 @@ export class Words {
   }
 }
 
+/** Whether the words are `[ASYNC | SYNC]`, the options of every flush. */
+export function isFlushMode(options: readonly string[]): boolean {
+  return options.length <= 1 && /^a?sync$/i.test(options[0] ?? "SYNC");
+}
+
+export function expectFlushMode(options: readonly string[]): void {
+  if (!isFlushMode(options)) throw new CommandError(SYNTAX_ERROR);
+}
+
 /** Of all words together. */
 export function lengthOf(words: readonly string[]): number {
   let length = 0;

@@ -13,6 +13,8 @@ type RowsOf = (room: Room, words: Words) => readonly Row[];
 /** The most members that a client may request with duplicates, which nothing else bounds. */
 const REPEATED_MAX = 100_000;
 const PICK_WORK = 4;
+/** Redis reads an empty cursor as 0. */
+const CURSOR = /^(?:[+-]?\d{1,20})?$/;
 
 export function counts(name: string, kind: Kind): Command {
   return reads(name, 1, 1, (room, words) => room.value(words.text(0), kind)?.items.size ?? 0);
@@ -33,6 +35,7 @@ export function removes(name: string, kind: Kind): Command {
  */
 export function scans(name: string, rowsOf: RowsOf): Command {
   return reads(name, 2, MANY, (room, words) => {
+    if (!CURSOR.test(words.text(1))) throw new CommandError("ERR invalid cursor");
     const rows = rowsOf(room, words);
     let pattern = "*";
     for (let at = 2; at < words.length; at += 2) {
@@ -49,6 +52,7 @@ export function scans(name: string, rowsOf: RowsOf): Command {
 /** `key [count [option]]`: random members; with the option, also their values or scores. */
 export function picks(name: string, rowsOf: RowsOf, option?: string): Command {
   return reads(name, 1, option === undefined ? 2 : 3, (room, words) => {
+    if (words.length === 3 && words.upper(2) !== option) throw new CommandError(SYNTAX_ERROR);
     const rows = rowsOf(room, words);
     if (words.length === 1) return picked(rows, 1, room.chance)[0]?.[0] ?? null;
     const count = words.integer(1);

@@ -23,11 +23,15 @@ function instantOf(unit: ExpiryUnit, text: string, nowMs: number): number {
   return unit.endsWith("AT") ? ms : nowMs + ms;
 }
 
+export function isExpiryUnit(word: string): word is ExpiryUnit {
+  return UNITS.includes(word);
+}
+
 /** The option that the word at `at` begins, such as `EX 60`. */
 export function readExpiryOption(words: Words, at: number, command: string, nowMs: number): number {
   const unit = words.upper(at);
-  if (!UNITS.includes(unit)) throw new CommandError(SYNTAX_ERROR);
-  return expiryAt(unit as ExpiryUnit, words.text(at + 1), command, nowMs);
+  if (!isExpiryUnit(unit)) throw new CommandError(SYNTAX_ERROR);
+  return expiryAt(unit, words.text(at + 1), command, nowMs);
 }
 
 /** `EXPIRE key amount [NX | XX] [GT | LT]` and its variants. A time in the past deletes the key. */

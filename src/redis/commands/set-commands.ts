@@ -41,11 +41,12 @@ function pop(room: Room, words: Words): Reply {
 /** `SINTERCARD count key [key ...] [LIMIT n]` */
 function countCommon(room: Room, words: Words): Reply {
   const keys = countedKeys(words, 0);
-  const option = keys.length + 1;
-  const limit = words.upper(option) === "LIMIT" ? words.integer(option + 1) : 0;
-  if (words.length > option && words.upper(option) !== "LIMIT")
-    throw new CommandError(SYNTAX_ERROR);
-  if (limit < 0) throw new CommandError("ERR LIMIT can't be negative");
+  let limit = 0;
+  for (let at = keys.length + 1; at < words.length; at += 2) {
+    if (words.upper(at) !== "LIMIT") throw new CommandError(SYNTAX_ERROR);
+    limit = words.integer(at + 1);
+    if (limit < 0) throw new CommandError("ERR LIMIT can't be negative");
+  }
   const { size } = keys.map((key) => membersOf(room, key)).reduce((a, b) => a.intersection(b));
   return limit === 0 ? size : Math.min(limit, size);
 }

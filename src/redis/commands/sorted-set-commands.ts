@@ -96,15 +96,17 @@ function rangeOptions(words: Words, at: number, fixed: Partial<Range>): Range {
     const option = words.upper(i);
     if (option === "WITHSCORES") withScores = true;
     else if (option === "LIMIT") limit = { offset: words.integer(++i), count: words.integer(++i) };
-    else if (isOpen && option === "REV") isReversed = true;
-    else if (isOpen && option === "BYSCORE") kind = "score";
-    else if (isOpen && option === "BYLEX") kind = "lex";
+    else if (isOpen && !isReversed && option === "REV") isReversed = true;
+    else if (isOpen && kind === "rank" && option === "BYSCORE") kind = "score";
+    else if (isOpen && kind === "rank" && option === "BYLEX") kind = "lex";
     else throw new CommandError(SYNTAX_ERROR);
   }
   if (limit !== ALL && kind === "rank")
     throw new CommandError(
       "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX",
     );
+  if (withScores && kind === "lex")
+    throw new CommandError("ERR syntax error, WITHSCORES not supported in combination with BYLEX");
   return { kind, isReversed, limit, withScores };
 }
 
@@ -119,7 +121,8 @@ function range(name: string, fixed: Partial<Range>): Command {
 }
 
 function storeRange(room: Room, words: Words): Reply {
-  const { kind, isReversed, limit } = rangeOptions(words, 4, {});
+  const { kind, isReversed, limit, withScores } = rangeOptions(words, 4, {});
+  if (withScores) throw new CommandError(SYNTAX_ERROR);
   const scores = scoresOf(room, words, 1);
   const found = between(scores, kind, words.text(2), words.text(3), isReversed);
   return room.replace(words.text(0), { kind: "zset", items: new Map(limited(found, limit)) });
@@ -143,6 +146,7 @@ function removeRange(name: string, kind: RangeKind): Command {
 
 function rank(name: string, isReversed: boolean): Command {
   return reads(name, 2, 3, (room, words) => {
+    if (words.length === 3 && words.upper(2) !== "WITHSCORE") throw new CommandError(SYNTAX_ERROR);
     const scores = scoresOf(room, words);
     const score = scores.get(words.text(1));
     if (score === undefined) return null;

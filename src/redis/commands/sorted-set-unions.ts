@@ -23,7 +23,7 @@ interface Options {
 }
 
 /** @param at the index of the first word after the keys, of which there are `count` */
-function optionsOf(words: Words, at: number, count: number): Options {
+function optionsOf(kind: Kind, words: Words, at: number, count: number): Options {
   let weights = Array.from({ length: count }, () => 1);
   let aggregate = AGGREGATES["SUM"]!;
   let withScores = false;
@@ -31,6 +31,7 @@ function optionsOf(words: Words, at: number, count: number): Options {
     const option = words.upper(i);
     const wanted = option === "AGGREGATE" ? AGGREGATES[words.upper(++i)] : undefined;
     if (option === "WITHSCORES") withScores = true;
+    else if (kind === "DIFF") throw new CommandError(SYNTAX_ERROR);
     else if (option === "WEIGHTS") {
       weights = weights.map(() => words.float(++i, "ERR weight value is not a float"));
     } else if (wanted !== undefined) aggregate = wanted;
@@ -74,7 +75,7 @@ function combined(
 function unions(kind: Kind): readonly Command[] {
   const run = (room: Room, words: Words, at: number): [Map<string, number>, Options] => {
     const keys = countedKeys(words, at);
-    const options = optionsOf(words, at + 1 + keys.length, keys.length);
+    const options = optionsOf(kind, words, at + 1 + keys.length, keys.length);
     const sets = keys.map((key) => scoresOf(room, key));
     return [combined(kind, sets, options), options];
   };
@@ -83,7 +84,8 @@ function unions(kind: Kind): readonly Command[] {
     return shown(inOrder(scores), withScores);
   };
   const store = (room: Room, words: Words): Reply => {
-    const [items] = run(room, words, 1);
+    const [items, { withScores }] = run(room, words, 1);
+    if (withScores) throw new CommandError(SYNTAX_ERROR);
     return room.replace(words.text(0), { kind: "zset", items });
   };
   return [

@@ -2,7 +2,7 @@
 import { byteText, bytesOfText } from "../byte-text.ts";
 import { type Command, MANY, allWords, rangeOf, reads, writes } from "./command.ts";
 import { addDecimals } from "./decimal.ts";
-import { expiryAt, readExpiryOption } from "./expiry.ts";
+import { expiryAt, isExpiryUnit, readExpiryOption } from "./expiry.ts";
 import { CommandError, OK, type Reply } from "../reply.ts";
 import type { Room } from "../limits/room.ts";
 import { SYNTAX_ERROR, type Words, checkInteger, integerOf, plainInteger } from "../words.ts";
@@ -58,9 +58,11 @@ function setWithExpiry(unit: "EX" | "PX", name: string): Command {
 
 function getWithExpiry(room: Room, words: Words): Reply {
   const key = words.text(0);
+  const isForever = words.length === 2 && words.upper(1) === "PERSIST";
+  if (words.length > 1 && !isForever && !(words.length === 3 && isExpiryUnit(words.upper(1))))
+    throw new CommandError(SYNTAX_ERROR);
   const text = textOf(room, key);
   if (text === undefined || words.length === 1) return text ?? null;
-  const isForever = words.upper(1) === "PERSIST";
   const expiresAtMs = isForever ? 0 : readExpiryOption(words, 1, "getex", room.nowMs);
   room.store(key, { ...room.entry(key)!, expiresAtMs });
   return text;
@@ -137,7 +139,8 @@ function setBit(room: Room, words: Words): Reply {
 /** The bits between two positions, which are counted in bytes unless the last word is BIT. */
 function bitsBetween(text: string, words: Words, at: number): readonly [number, number] {
   const unit = words.upper(at + 2);
-  if (unit !== "" && unit !== "BYTE" && unit !== "BIT") throw new CommandError(SYNTAX_ERROR);
+  if (words.length > at + 2 && unit !== "BYTE" && unit !== "BIT")
+    throw new CommandError(SYNTAX_ERROR);
   const scale = unit === "BIT" ? 1 : 8;
   const start = words.length > at ? words.integer(at) : 0;
   const stop = words.length > at + 1 ? words.integer(at + 1) : -1;

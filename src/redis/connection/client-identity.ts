@@ -1,11 +1,22 @@
 /** The id and the name of a connection, and the command `CLIENT`, which reads and sets them. */
 import { CommandError, OK, type Reply } from "../reply.ts";
-import type { Words } from "../words.ts";
+import { SYNTAX_ERROR, type Words } from "../words.ts";
 
-/** These subcommands are accepted, and have no effect. */
-const WITHOUT_EFFECT: readonly string[] = ["SETINFO", "NO-EVICT", "NO-TOUCH"];
+/** These subcommands are accepted with such a first argument, and have no effect. */
+const WITHOUT_EFFECT: Readonly<Record<string, readonly string[]>> = {
+  SETINFO: ["LIB-NAME", "LIB-VER"],
+  "NO-EVICT": ["ON", "OFF"],
+  "NO-TOUCH": ["ON", "OFF"],
+};
 export const NAME_BYTES_MAX = 1024;
-const WORD_COUNTS: Readonly<Record<string, number>> = { ID: 1, GETNAME: 1, SETNAME: 2 };
+const WORD_COUNTS: Readonly<Record<string, number>> = {
+  ID: 1,
+  GETNAME: 1,
+  SETNAME: 2,
+  SETINFO: 3,
+  "NO-EVICT": 2,
+  "NO-TOUCH": 2,
+};
 
 export class ClientIdentity {
   static #lastId = 0;
@@ -27,7 +38,6 @@ export class ClientIdentity {
   run(words: Words): Reply {
     const subcommand = words.upper(0);
     this.hasHandshake ||= subcommand === "SETINFO";
-    if (WITHOUT_EFFECT.includes(subcommand)) return OK;
     if (!Object.hasOwn(WORD_COUNTS, subcommand))
       throw new CommandError(
         `ERR unknown subcommand '${words.length === 0 ? "" : words.text(0).slice(0, 64)}': ` +
@@ -39,7 +49,9 @@ export class ClientIdentity {
       );
     if (subcommand === "ID") return this.id;
     if (subcommand === "GETNAME") return this.name || null;
-    this.rename(words.text(1));
+    if (subcommand === "SETNAME") this.rename(words.text(1));
+    else if (!WITHOUT_EFFECT[subcommand]!.includes(words.upper(1)))
+      throw new CommandError(SYNTAX_ERROR);
     return OK;
   }
 

@@ -2,6 +2,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import { bytesOfText } from "../byte-text.ts";
 import { type Channels, NAMES_MAX } from "./channels.ts";
+import { expectWords } from "../commands/command-table.ts";
 import { fixedPrefixOf, matcherOf } from "../glob.ts";
 import { CommandError, type Reply } from "../reply.ts";
 import type { Words } from "../words.ts";
@@ -57,8 +58,10 @@ export async function aboutChannels(scope: ChannelScope, words: Words): Promise<
       return names.flatMap((name, at) => [name, counts[at] ?? 0]);
     }
     case "CHANNELS":
+      expectWords("pubsub|channels", words.length - 1, [0, 1]);
       return activeChannels(scope, words.length > 1 ? words.text(1) : "*");
     case "NUMPAT":
+      expectWords("pubsub|numpat", words.length - 1, [0, 0]);
       expectChannel(scope, "", "", false);
       return (await world.channels.names("pattern", bucket, "")).length;
     default:

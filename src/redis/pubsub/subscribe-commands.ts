@@ -30,7 +30,10 @@ export function subscriberReply(
   // In RESP2 a client could not tell another reply from a message.
   if (version === 3 || subscriber.count === 0 || name === "QUIT" || name === "RESET")
     return undefined;
-  if (name === "PING") return ["pong", words[1] ?? ""];
+  if (name === "PING") {
+    expectWords(name, words.length - 1, [0, 1]);
+    return ["pong", words[1] ?? ""];
+  }
   throw new CommandError(
     `ERR Can't execute '${name.toLowerCase().slice(0, 64)}': ` +
       "only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
