@@ -353,6 +353,7 @@ function appOptionsOf(
     limits: {
       keyBytesMax: config.keyBytesMax,
       redisKeyBytesMax: config.redisKeyBytesMax,
+      redisMultiKey: config.redisMultiKey,
       valueBytesMax: config.valueBytesMax,
       watchesMax: config.watchesMax,
       requestTimeoutMs: config.requestTimeoutMs,

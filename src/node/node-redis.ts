@@ -36,7 +36,8 @@ export function respNodeOf(config: Config, services: HttpServices, cursors: Scan
   const turnWork = TurnWork.of(clock);
   turnWork.memory = services.memory;
   turnWork.workMax = config.redisWorkMax;
-  const world = { store, clock, random, cursors, scripts, channels, timeoutMs, keyBytesMax, guard };
+  const limits = { timeoutMs, keyBytesMax, multiKey: config.redisMultiKey };
+  const world = { store, clock, random, cursors, scripts, channels, guard, ...limits };
   const buckets = config.redisBuckets === "" ? DEFAULT_DATABASES : config.redisBuckets.split(",");
   return {
     world,

@@ -11,15 +11,16 @@ import { byteText, bytesOfText } from "./byte-text.ts";
 import { MANY } from "./commands/command.ts";
 import { expectWords } from "./commands/command-table.ts";
 import { fixedPrefixOf, matcherOf } from "./glob.ts";
-import { Meter } from "./limits/meter.ts";
+import { Abandoned, Meter } from "./limits/meter.ts";
 import { TurnWork } from "./limits/turn-work.ts";
+import { moveItem, moveLastItem, moveMember } from "./moves.ts";
 import type { Listed, Name } from "./names-ahead.ts";
 import { CommandError, OK, type Reply, Status, timeReply } from "./reply.ts";
 import { evaluateIn, scriptKeysOf } from "./run-words.ts";
 import { INVALID_CURSOR, PAGE_KEYS, SCOPE_BYTES_MAX, type ScanPage } from "./scan-cursors.ts";
 import { maySweep, planSweep } from "./sweeping-script.ts";
 import { kindOf } from "./values/typed-value.ts";
-import { SYNTAX_ERROR, Words } from "./words.ts";
+import { SYNTAX_ERROR, Words, expectFlushMode } from "./words.ts";
 import { Rename } from "./rename.ts";
 import { aboutChannels, publish } from "./pubsub/channel-commands.ts";
 import { costOfPage } from "../quorum/call-cost.ts";
@@ -50,43 +51,6 @@ async function each(keys: Iterable<string>, run: (key: string) => Promise<Reply>
 
 function rename(bucket: BucketCommands, words: Words, mayReplace: boolean): Promise<Reply> {
   return new Rename(bucket, words.text(0), words.text(1), mayReplace).run();
-}
-
-/** The member is in both for a moment rather than in none. */
-async function moveMember(bucket: BucketCommands, words: Words): Promise<Reply> {
-  const [source, target, member] = [words.text(0), words.text(1), words.text(2)];
-  if ((await bucket.run(["SCARD", source])) === 0) return 0;
-  // Refuses a target of another type, also where there is nothing to move.
-  await bucket.run(["SCARD", target]);
-  if ((await bucket.run(["SISMEMBER", source, member])) === 0) return 0;
-  if (source === target) return 1;
-  bucket.expectAllowed(source, undefined, []);
-  await bucket.run(["SADD", target, member]);
-  return bucket.run(["SREM", source, member]);
-}
-
-/** Two clients never get the same item; one whose push fails goes back to where it was. */
-async function moveItem(
-  bucket: BucketCommands,
-  words: Words,
-  from: string,
-  to: string,
-): Promise<Reply> {
-  const [source, target] = [words.text(0), words.text(1)];
-  if (![from, to].every((side) => side === "LEFT" || side === "RIGHT"))
-    throw new CommandError(SYNTAX_ERROR);
-  if ((await bucket.run(["LLEN", source])) === 0) return null;
-  // Refuses a target of another kind before anything is taken.
-  await bucket.run(["LLEN", target]);
-  const item = await bucket.run([from === "LEFT" ? "LPOP" : "RPOP", source]);
-  if (typeof item !== "string") return item;
-  try {
-    await bucket.run([to === "LEFT" ? "LPUSH" : "RPUSH", target, item]);
-  } catch (thrown) {
-    await bucket.withoutQuota().run([from === "LEFT" ? "LPUSH" : "RPUSH", source, item]);
-    throw thrown;
-  }
-  return item;
 }
 
 interface Selection {
@@ -224,17 +188,36 @@ async function pageAt(
   return cursors.firstPageOf({ ...listed, atMs: clock.monoMs() }, { scope, count });
 }
 
-async function flush(bucket: BucketCommands): Promise<Reply> {
+/** `FLUSHDB [ASYNC | SYNC]` */
+async function flush(bucket: BucketCommands, words: Words): Promise<Reply> {
+  expectFlushMode(words.from(0));
   bucket.caller.requirePrefix(NO_BYTES, true);
   const { store } = bucket.world;
   await bucket.caller.audited("flush", async () => {
+    expectClient(bucket);
     if (bucketKindOf(store.buckets.properties(bucket.bucket)).name === "cache")
       await store.buckets.flushCache(bucket.bucket);
     else
       for await (const keys of pagesOf(bucket, "*", { withHidden: true }))
-        await deleteEach(bucket, keys);
+        await deleteListed(bucket, keys);
   });
   return OK;
+}
+
+/** A client that has left may have reconnected and written again, so its deletion must not go on. */
+async function deleteListed(bucket: BucketCommands, keys: readonly string[]): Promise<void> {
+  for (let at = 0; at < keys.length; at += SIDE_BY_SIDE) {
+    expectClient(bucket);
+    await deleteEach(bucket, keys.slice(at, at + SIDE_BY_SIDE));
+  }
+}
+
+function expectClient({ client }: BucketCommands): void {
+  if (client?.signal.aborted === true)
+    throw new Abandoned(
+      "ERR Cannot go on deleting keys: the client has closed its connection; " +
+        "send the command again, and keep the connection open until the reply",
+    );
 }
 
 async function manageScripts({ world, caller }: BucketCommands, words: Words): Promise<Reply> {
@@ -271,7 +254,7 @@ async function evaluate(bucket: BucketCommands, words: Words): Promise<Reply> {
     : undefined;
   if (sweep !== undefined) {
     for (const key of sweep.deleted) bucket.expectAllowed(key, undefined, []);
-    await bucket.caller.audited("delete by pattern", () => deleteEach(bucket, sweep.deleted));
+    await bucket.caller.audited("delete by pattern", () => deleteListed(bucket, sweep.deleted));
     return sweep.reply;
   }
   return keys.length === 0
@@ -302,13 +285,13 @@ const COMMANDS = new Map<string, Entry>(
     RENAME: [2, 2, (bucket, words) => rename(bucket, words, true), 2],
     RENAMENX: [2, 2, (bucket, words) => rename(bucket, words, false), 2],
     SMOVE: [3, 3, moveMember, 2],
-    LMOVE: [4, 4, (bucket, words) => moveItem(bucket, words, words.upper(2), words.upper(3)), 2],
-    RPOPLPUSH: [2, 2, (bucket, words) => moveItem(bucket, words, "RIGHT", "LEFT"), 2],
+    LMOVE: [4, 4, moveItem, 2],
+    RPOPLPUSH: [2, 2, moveLastItem, 2],
     KEYS: [1, 1, (bucket, words) => allKeys(bucket, words.text(0))],
     DBSIZE: [0, 0, countKeys],
     SCAN: [1, MANY, scan],
-    FLUSHDB: [0, 1, flush],
-    FLUSHALL: [0, 1, flush],
+    FLUSHDB: [0, MANY, flush],
+    FLUSHALL: [0, MANY, flush],
     RANDOMKEY: [0, 0, randomKey],
     PUBLISH: [2, 2, ({ channels }, words) => publish(channels, words)],
     PUBSUB: [1, MANY, ({ channels }, words) => aboutChannels(channels, words), 0],
@@ -325,6 +308,20 @@ const READING: ReadonlySet<string> = new Set(
 
 /** @param name in capitals, of a command that is not in `command-table.ts` */
 export const mayWriteMany = (name: string): boolean => !READING.has(name);
+
+/**
+ * The keys that a command may write, of those that `keysOfMany` has found; `undefined` if it may write any.
+ *
+ * @param words with the text of its script
+ */
+export function writtenOfMany(
+  words: readonly string[],
+  keys: readonly string[] | undefined,
+): readonly string[] | undefined {
+  const name = words[0]!.toUpperCase();
+  if (!mayWriteMany(name) || name === "PUBLISH") return [];
+  return maySweep(words) ? undefined : keys;
+}
 
 /** Which keys a command on several has; `undefined` where that shows only later. */
 export function keysOfMany([name = "", ...rest]: readonly string[]): readonly string[] | undefined {

@@ -1,4 +1,7 @@
-/** Each claim of docs/from-redis.md about atomicity, with concurrent clients on three nodes, in each kind of bucket. */
+/**
+ * Each claim of docs/from-redis.md about atomicity, with concurrent clients on three nodes, in each kind of bucket.
+ * The nodes split the writes of several keys; `cross-slot.test.ts` has their refusal.
+ */
 import { describe, expect, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Parsed, SimRedis } from "../support/sim-redis.ts";
@@ -12,7 +15,7 @@ for (const [kind, properties] of Object.entries(KINDS))
   describe(kind, () => {
     const cluster = new SimCluster(`atomicity ${kind}`, {
       nodes: 3,
-      flags: { redisBuckets: "app,other", redisWorkMax: "2500000" },
+      flags: { redisBuckets: "app,other", redisWorkMax: "2500000", redisMultiKey: "split" },
     }).form();
     const { world } = cluster;
     cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });

@@ -97,3 +97,44 @@ test("only a mistake of the client is an ERR", () => {
     "ERR Cannot",
   ]);
 });
+
+const SWEEP = ["EVAL", "return redis.call('DEL', unpack(redis.call('KEYS', '*')))", "0"];
+
+for (const body of ['{"strong":false}', '{"strong":true}'])
+  test.each([
+    ["the port", ["FLUSHDB"]],
+    ["the port", ["FLUSHALL"]],
+    ["the port", SWEEP],
+    ["HTTP", ["FLUSHDB"]],
+    ["HTTP", SWEEP],
+  ])(`in a bucket ${body}, %s stops %j when its client leaves`, (way, words) => {
+    const cluster = new SimCluster("flush", { nodes: 3 }).form();
+    cluster.request(0, "/v1/buckets/app", { method: "PUT", body });
+    const [client, other] = [new SimRedis(cluster, 0), new SimRedis(cluster, 1)];
+    const keys = Array.from({ length: 700 }, (_, at) => `k${1000 + at}`);
+    const fill = (some: string[]) => other.ask(["MSET", ...some.flatMap((key) => [key, "1"])]);
+    fill(keys);
+    const controller = new AbortController();
+    const init = { method: "POST", body: JSON.stringify(words), signal: controller.signal };
+    void (way === "HTTP" ? cluster.send(0, "/redis/app", init) : client.send(words));
+    while (other.ask("EXISTS k1000")[0] === 1) cluster.world.run(1);
+    controller.abort();
+    client.connection.closed();
+    fill(keys.slice(-20));
+    cluster.world.run(10_000);
+    expect(other.ask(["EXISTS", ...keys.slice(-20)])).toEqual([20]);
+  });
+
+test.each(['{"strong":true}', '{"cache":{"bytesMax":"1MiB"}}'])(
+  "in a bucket %s, a flush does not begin after its client has left, and says so",
+  (body) => {
+    const cluster = new SimCluster("late flush", { nodes: 3 }).form();
+    cluster.request(0, "/v1/buckets/app", { method: "PUT", body });
+    cluster.world.run(10_000);
+    const client = new SimRedis(cluster, 0);
+    const replies = client.send("SET a 1", "FLUSHDB");
+    cluster.machines[0]!.clock.after(0.2, () => client.connection.ended());
+    expect(String(cluster.world.runUntil(replies)[1])).toContain("keep the connection open");
+    expect(new SimRedis(cluster, 1).ask("GET a")).toEqual(["1"]);
+  },
+);

@@ -7,6 +7,8 @@ import { Prng } from "../../src/base/prng.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { SimRedis } from "../support/sim-redis.ts";
+import { parse } from "../support/resp-text.ts";
+import { CONNECTION_FORMS, FILLING, KEY_FORMS, formsIn, variantsOf } from "./argument-forms.ts";
 import { randomCommand } from "./random-command.ts";
 import { RedisServer } from "./redis-server.ts";
 import { describeUnless, lacking } from "../harness/skips.ts";
@@ -140,7 +142,7 @@ describeUnless(lacking("redis-server"))("beside redis-server", () => {
       const prng = new Prng(`differential ${seed}`);
       const cluster = new SimCluster(`differential ${seed}`, {
         nodes: 3,
-        flags: { redisBuckets: "app" },
+        flags: { redisBuckets: "app", redisMultiKey: "split" },
       }).form();
       cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });
       cluster.world.run(10_000);
@@ -163,5 +165,86 @@ describeUnless(lacking("redis-server"))("beside redis-server", () => {
       }
     },
     600_000,
+  );
+});
+
+/** hutch has no empty key, and takes an option once. A node without tokens accepts every password. */
+function differsOnPurpose(words: Words, isRefused: boolean): boolean {
+  if (!isRefused) return words[0] === "AUTH" && words.length <= 3;
+  const isRepeated = (option: string) => words.indexOf(option) !== words.lastIndexOf(option);
+  return words.at(-1) === "" || ["EX", "PERSIST", "COUNT"].some(isRepeated);
+}
+
+describeUnless(lacking("redis-server"))("surplus and unknown arguments", () => {
+  const [keyForms, connectionForms] = [formsIn(KEY_FORMS), formsIn(CONNECTION_FORMS)];
+  const flags = { redisBuckets: "app", redisMultiKey: "split" };
+  /** A cache refuses these. */
+  const LISTING = /^(KEYS|DBSIZE|SCAN|RANDOMKEY)$/;
+  const STATE = formsIn(
+    "EXISTS u|MGET s t|EXPIRETIME s|HGET h f|LRANGE l 0 -1|LLEN m|SCARD e|SCARD g|ZRANGE z 0 -1 WITHSCORES",
+  );
+
+  test("the forms cover every command of Redis that hutch serves", async () => {
+    const client = new SimRedis(new SimCluster("served", { nodes: 1 }).form(), 0);
+    const names = parse(await server!.ask(["COMMAND", "LIST"]), 0)![0] as string[];
+    const covered = new Set([...keyForms, ...connectionForms].map(([name]) => name!.toLowerCase()));
+    const others = names.filter(
+      (name) => !name.includes("|") && !covered.has(name) && name !== "quit",
+    );
+    const isServed = (name: string) =>
+      !/^Error: ERR (unknown command|Cannot run)/.test(String(client.ask(name)[0]));
+    // Redis refuses these two outside of a cluster.
+    expect(others.filter(isServed).toSorted()).toEqual(["readonly", "readwrite"]);
+    expect(client.ask("READONLY 1", "READWRITE 1").map(String)).toEqual(
+      Array(2).fill(expect.stringContaining("wrong number of arguments")),
+    );
+  });
+
+  test.each([
+    ["the port", {}],
+    ["the port", { strong: true }],
+    ["HTTP", { strong: true }],
+    ["HTTP", { cache: { bytesMax: "4MiB" } }],
+  ])(
+    "%s refuses what Redis refuses, and changes nothing, in bucket %j",
+    async (way, properties) => {
+      const own = (await RedisServer.start())!;
+      const cluster = new SimCluster("arguments", { nodes: 1, flags }).form();
+      cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });
+      cluster.world.run(10_000);
+      const client = new SimRedis(cluster, 0);
+      const refuses = (words: Words): boolean =>
+        way === "HTTP"
+          ? cluster.request(0, "/redis/app", { method: "POST", body: JSON.stringify(words) })
+              .status === 400
+          : client.ask(words)[0] instanceof Error;
+      const onBoth = async (commands: readonly Words[]) => {
+        client.ask(...commands);
+        const theirs = await Promise.all(commands.map((words) => own.ask(words)));
+        return [client.raw.slice(-commands.length), theirs].map((all) =>
+          comparable(all.join(""), true),
+        );
+      };
+      const differences: string[] = [];
+      await onBoth(formsIn(FILLING));
+      try {
+        for (const words of [...keyForms, ...(way === "HTTP" ? [] : connectionForms)].flatMap(
+          variantsOf,
+        )) {
+          // Each of their channels gets a reply.
+          if (words[0]!.endsWith("SUBSCRIBE") && words.length > 2) continue;
+          if ("cache" in properties && LISTING.test(words[0]!)) continue;
+          const [isRefused, theirs] = [refuses(words), await own.ask(words)];
+          if (isRefused !== theirs.startsWith("-") && !differsOnPurpose(words, isRefused))
+            differences.push(`${words.join(" ")} -> ${theirs.trim()}`);
+          if (!isRefused || !theirs.startsWith("-"))
+            await onBoth(formsIn(`RESET|FLUSHDB|${FILLING}`));
+          else expect(new Set(await onBoth([["RESET"], ...STATE])).size, words.join(" ")).toBe(1);
+        }
+      } finally {
+        await own.stop();
+      }
+      expect(differences).toEqual([]);
+    },
   );
 });

@@ -5,6 +5,8 @@ import { byteText } from "../../src/redis/byte-text.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 
+const SPLITTING = { redisMultiKey: "split" };
+
 /** An error becomes its code. */
 const shown = (reply) =>
   Array.isArray(reply) ? reply.map(shown) : (reply?.message?.split(" ")[0] ?? reply);
@@ -18,7 +20,7 @@ function clientOf(cluster: SimCluster) {
 
 /** One node, on which the write of a key that is named after an error fails with it. */
 function alone() {
-  const cluster = new SimCluster("failed transactions", { nodes: 1 }).form();
+  const cluster = new SimCluster("failed transactions", { nodes: 1, flags: SPLITTING }).form();
   const { keys } = cluster.node(0).redis.world.store;
   const write = keys.write.bind(keys);
   keys.write = async (bucket, key, request) => {
@@ -30,7 +32,7 @@ function alone() {
 }
 
 test.each([{}, { strong: true }])("EXEC fails without a quorum: %j", (properties) => {
-  const cluster = new SimCluster("no quorum", { nodes: 3 }).form();
+  const cluster = new SimCluster("no quorum", { nodes: 3, flags: SPLITTING }).form();
   cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });
   const { exec } = clientOf(cluster);
   for (const node of [1, 2]) cluster.crash(node);

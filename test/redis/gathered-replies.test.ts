@@ -25,7 +25,10 @@ test.each([
   ["multi-exec", "GET", overHttp("multi-exec")],
   ["pipeline", "GET", overHttp("pipeline")],
 ])("%s of %s: large replies are gathered for one client after the other", (_, name, send) => {
-  const cluster = new SimCluster("gathered", { nodes: 1 }).form();
+  const cluster = new SimCluster("gathered", {
+    nodes: 1,
+    flags: { redisMultiKey: "split" },
+  }).form();
   for (const client of CLIENTS)
     new SimRedis(cluster, 0).ask(...commandsOf("SET", client).map((words) => [...words, VALUE]));
   const kept = new Map<ReplyRoom, number>();

@@ -301,7 +301,7 @@ describe("memory", () => {
 
 describe("databases", () => {
   test("there are sixteen by default; FLUSHDB empties one, and FLUSHALL all", () => {
-    const { clientOf, http } = site();
+    const { clientOf, http } = site({ redisMultiKey: "split" });
     const client = clientOf("admin");
     const inEach = (command: string) => [0, 1, 15].flatMap((at) => [`SELECT ${at}`, command]);
     const sizes = () => client.ask(...inEach("DBSIZE")).filter((reply) => reply !== "OK");
@@ -315,7 +315,7 @@ describe("databases", () => {
   });
 
   test("a token for one bucket empties only that one with FLUSHALL, and is told why it has no other", () => {
-    const { clientOf } = site();
+    const { clientOf } = site({ redisMultiKey: "split" });
     const [client, admin] = [clientOf("app"), clientOf("admin")];
     admin.ask("SELECT 1", "SET a other");
     expect(client.ask("SET a 1", "FLUSHALL", "GET a")).toEqual(["OK", "OK", null]);

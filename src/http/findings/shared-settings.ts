@@ -10,6 +10,7 @@ const LITERAL_SETTINGS = [
   "joins",
   "key-bytes-max",
   "redis-key-bytes-max",
+  "redis-multi-key",
   "redis-work-max",
   "value-bytes-max",
   "request-timeout-max",

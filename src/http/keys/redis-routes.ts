@@ -14,6 +14,7 @@ import { byteText, byteTextOf } from "../../redis/byte-text.ts";
 import { operationOf } from "../../redis/connection/client-gate.ts";
 import { CommandQueue, mistakeIn } from "../../redis/connection/command-queue.ts";
 import { isReading } from "../../redis/commands/command-table.ts";
+import { CrossSlot } from "../../redis/cross-slot.ts";
 import { GatheredReplies } from "../../redis/connection/gathered-replies.ts";
 import { CommandError, type Reply, ReplyRoom, textBytesOf } from "../../redis/reply.ts";
 import type { Exchange } from "../exchange/exchange.ts";
@@ -165,7 +166,13 @@ async function runMany(
     return answerOf(exchange, { status: 400, error });
   }
   const gathered = new GatheredReplies(exchange.services.clock, exchange);
-  const replies = isTransaction ? runTransaction(exchange, queue, given, gathered) : undefined;
+  let replies: Promise<readonly Outcome[]> | undefined;
+  try {
+    if (isTransaction) replies = runTransaction(exchange, queue, given, gathered);
+  } catch (thrown) {
+    if (!(thrown instanceof CrossSlot)) throw thrown;
+    return answerOf(exchange, { status: 400, error: thrown.message });
+  }
   const room = new ReplyRoom();
   // A read cannot be repeated once a later command may have changed its key.
   const lastWriteAt = given.findLastIndex(([name]) => !isReading(name!.toUpperCase()));
@@ -190,7 +197,7 @@ function chargeCommand({ grant, services }: Exchange, index: number): void {
   if (index > 0 && grant !== undefined) services.access?.charge(grant);
 }
 
-/** @throws HutchError `forbidden`, `rate-limited`, before anything has run */
+/** @throws CrossSlot, HutchError `forbidden`, `rate-limited`, before anything has run */
 function runTransaction(
   exchange: Exchange,
   queue: CommandQueue,
@@ -202,6 +209,7 @@ function runTransaction(
     chargeCommand(exchange, at);
     transaction.add(queue, words);
   }
+  transaction.expectAtomic(false);
   return transaction.run().then((outcomes) => outcomes!); // nothing is watched
 }
 
@@ -243,7 +251,7 @@ class HttpCaller extends TokenCaller {
 function queueOf(exchange: Exchange): CommandQueue {
   const { bucket, services } = exchange;
   const { kv, clock, random, cursors, scripts, channels, limits } = services;
-  const { redisKeyBytesMax: keyBytesMax } = limits;
+  const { redisKeyBytesMax: keyBytesMax, redisMultiKey: multiKey } = limits;
   const timeoutMs = timeoutOf(exchange);
   const world = {
     store: kv,
@@ -254,6 +262,7 @@ function queueOf(exchange: Exchange): CommandQueue {
     channels,
     timeoutMs,
     keyBytesMax,
+    multiKey,
     guard: services.readGuard,
   };
   const caller = new HttpCaller(exchange);

@@ -13,6 +13,8 @@ export const DEFAULT_HTTP_LIMITS = {
   keyBytesMax: 256,
   /** The same for commands of Redis. */
   redisKeyBytesMax: 1024,
+  /** Whether a move or a transaction of Redis may write several keys; if not: 400 `CROSSSLOT`. */
+  redisMultiKey: "refuse" as "refuse" | "split",
   /** The most that a bucket's `valueBytesMax` may be raised to, in bytes; above: 400 `bad-property`. */
   valueBytesMax: 1024 ** 4,
   /** Length of `X-Causal-Context`, in characters; above: 400 `bad-context`. */

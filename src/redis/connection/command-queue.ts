@@ -9,7 +9,9 @@ import { ANY_VERSION, isUnknownStep, wordsOfStep } from "../atomic-step.ts";
 import type { BucketCommands } from "../bucket-commands.ts";
 import { type Parsed, keysOf, knownCommand, parseCommand } from "../commands/command-table.ts";
 import { KeyRun } from "../key-run.ts";
-import { keysOfMany, manyKeysCommand, mayWriteMany } from "../many-keys.ts";
+import { maySplit } from "../cross-slot.ts";
+import { keysOfMany, manyKeysCommand, mayWriteMany, writtenOfMany } from "../many-keys.ts";
+import { withinOneKey } from "../moves.ts";
 import { OpenRuns } from "./open-runs.ts";
 import { CommandError, Failure, type Reply } from "../reply.ts";
 import { runStep } from "../run-words.ts";
@@ -32,6 +34,8 @@ export interface Placed {
   /** Set for a command or a script that can be part of an atomic step. */
   readonly key: string | undefined;
   readonly mayWrite: boolean;
+  /** The keys that it may write; absent if it may write any. A script writes only one of its keys. */
+  readonly written: readonly string[] | undefined;
 }
 
 type Outcomes = readonly PromiseSettledResult<Reply>[];
@@ -60,6 +64,10 @@ export class CommandQueue {
     return this.#bucket.world.store.keys.knowsSteps === true;
   }
 
+  get maySplit(): boolean {
+    return maySplit(this.#bucket);
+  }
+
   get readWindow(): number {
     return this.#bucket.readWindow;
   }
@@ -69,7 +77,8 @@ export class CommandQueue {
   }
 
   /** @throws CommandError, HutchError where the client may not use the key as the command would */
-  placeOf(given: readonly string[]): Placed {
+  placeOf(sent: readonly string[]): Placed {
+    const given = withinOneKey(sent);
     const parsed = parseCommand(given);
     const { scripts } = this.#bucket.world;
     if (parsed === undefined) this.#requireScriptRight(given);
@@ -83,7 +92,9 @@ export class CommandQueue {
       (parsed !== undefined || words[0] === "EVAL") && keys?.length === 1 ? keys[0] : undefined;
     if (key !== undefined)
       attempt(CommandError, () => this.#bucket.expectAllowed(key, parsed, words));
-    return { words, keys, key, mayWrite };
+    const written =
+      parsed === undefined ? writtenOfMany(words, keys) : keys?.slice(0, mayWrite ? 1 : 0);
+    return { words, keys, key, mayWrite, written };
   }
 
   /** After the client's earlier commands on the key, and before its later ones. */
@@ -149,6 +160,8 @@ export class CommandQueue {
     const parsed = parseCommand(given);
     if (parsed !== undefined && parsed.command.keys === undefined)
       return this.#onKey(parsed.words.text(0), parsed, given);
+    const simpler = parsed === undefined ? withinOneKey(given) : given;
+    if (simpler !== given) return this.answer(simpler);
     const { scripts } = this.#bucket.world;
     if (parsed === undefined) this.#requireScriptRight(given);
     const words = parsed === undefined ? scripts.withSource(given) : given;

@@ -119,6 +119,12 @@ export class Databases {
     [this.#selected, this.#isRefused] = [new CommandQueue(commands), true];
   }
 
+  /** Returns a function that selects the currently selected database again. */
+  saveSelection(): () => void {
+    const [selected, isRefused] = [this.#selected, this.#isRefused];
+    return () => void ([this.#selected, this.#isRefused] = [selected, isRefused]);
+  }
+
   reset(): void {
     [this.#selected, this.#isRefused] = [this.#queueOf(this.#node.buckets[0]!), false];
   }

@@ -1,11 +1,13 @@
 /** The keys that a connection has watched, and the commands that it has queued between `MULTI` and `EXEC`. */
 import type { CommandQueue } from "./command-queue.ts";
+import { CrossSlot } from "../cross-slot.ts";
 import type { GatheredReplies } from "./gathered-replies.ts";
 import { gravestOf } from "./node-failure.ts";
 import { CommandError, Failure, OK, type Reply, Status } from "../reply.ts";
 import { WORD_BYTES } from "./resp.ts";
 import { NO_LIST, type RespReply, shaped } from "./resp-shapes.ts";
 import { type Outcome, Transaction, type Watched } from "./transaction.ts";
+import { isFlushMode } from "../words.ts";
 
 /** Beyond them `EXEC` discards the transaction. */
 export const QUEUED_MAX = 10_000;
@@ -22,6 +24,8 @@ export interface TransactionHost {
   readonly needsList: boolean;
   /** The queue of the currently selected database. */
   queue(): CommandQueue;
+  /** Returns a function that selects the currently selected database again. */
+  saveSelection(): () => void;
   /** @throws CommandError, HutchError unless the client may empty the databases that it can select */
   allToFlush(): readonly CommandQueue[];
   /** Runs a command of the connection itself, such as `SELECT`; `undefined` for other commands. */
@@ -122,7 +126,16 @@ export class OpenTransaction {
       throw new CommandError(
         "EXECABORT Transaction discarded: send SELECT before WATCH, not after MULTI",
       );
-    const transaction = transactionOf(queued, host);
+    const restoreSelection = host.saveSelection();
+    const transaction = transactionOf(queued, host, restoreSelection);
+    try {
+      transaction.expectAtomic(watched.length > 0);
+    } catch (thrown) {
+      restoreSelection();
+      if (!(thrown instanceof CrossSlot) || !host.needsList) throw thrown;
+      const failure = host.failureOf(thrown);
+      return queued.map(() => failure);
+    }
     if (watched.length > 0 && this.#asksForRepeat(transaction, watched)) return NO_LIST;
     const outcomes = await transaction.run(watched);
     if (outcomes === undefined) return NO_LIST;
@@ -155,7 +168,12 @@ export class OpenTransaction {
   }
 }
 
-function transactionOf(queued: readonly Queued[], host: TransactionHost): Transaction {
+/** @param restoreSelection undoes each `SELECT` of a transaction that is discarded */
+function transactionOf(
+  queued: readonly Queued[],
+  host: TransactionHost,
+  restoreSelection: () => void,
+): Transaction {
   const transaction = new Transaction(host.gathered);
   for (const words of queued) {
     const own = ownOutcome(words, host);
@@ -167,6 +185,7 @@ function transactionOf(queued: readonly Queued[], host: TransactionHost): Transa
       else if (own === undefined) transaction.add(host.queue(), words);
       else transaction.addOutcome(own);
     } catch (thrown) {
+      if (!isLost) restoreSelection();
       throw new CommandError(
         `EXECABORT Transaction discarded because of: ${host.failureOf(thrown).text}`,
       );
@@ -176,7 +195,7 @@ function transactionOf(queued: readonly Queued[], host: TransactionHost): Transa
 }
 
 export function isFlushAll(words: Queued): boolean {
-  return words.length <= 2 && words[0]!.toUpperCase() === "FLUSHALL";
+  return words[0]!.toUpperCase() === "FLUSHALL" && isFlushMode(words.slice(1));
 }
 
 /** Outside of `MULTI`. It runs after the client's earlier commands in each database, and before its later ones. */

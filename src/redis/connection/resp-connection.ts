@@ -4,7 +4,8 @@
  * connection.
  *
  * Invariant: no command waits for admission after its client has closed the connection. It would run late, and could
- * undo a write that was acknowledged meanwhile. It is not dropped either, because some clients send and close.
+ * undo a write that was acknowledged meanwhile. It is not dropped either, because some clients send and close. Only a
+ * flush stops (`many-keys.ts`).
  */
 import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -12,7 +13,7 @@ import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
 import { type ClientGate, type ObservedCommand, UNMETERED, operationOf } from "./client-gate.ts";
 import { mistakeIn } from "./command-queue.ts";
 import { ClientIdentity } from "./client-identity.ts";
-import { commandNamed } from "../commands/command-table.ts";
+import { commandNamed, expectWords } from "../commands/command-table.ts";
 import { type DatabaseNode, Databases } from "./databases.ts";
 import { GatheredReplies } from "./gathered-replies.ts";
 import { nodeFailure } from "./node-failure.ts";
@@ -95,6 +96,14 @@ let scratch = new ByteWriter(PIECE_BYTES);
 type OwnCommand = (client: RespConnection, words: Words) => Reply;
 
 const LISTING_COMMANDS: ReadonlySet<string> = new Set(["SCAN", "KEYS", "DBSIZE", "RANDOMKEY"]);
+/** The least and the most arguments of the commands on the connection, where there is a limit. */
+const ARGUMENT_COUNTS = new Map<string, readonly [number, number]>([
+  ..."MULTI EXEC DISCARD UNWATCH RESET READONLY READWRITE"
+    .split(" ")
+    .map((name) => [name, [0, 0]] as const),
+  ["SELECT", [1, 1]],
+  ["AUTH", [1, 2]],
+]);
 const HELD_BACK_BYTES_MAX = 256 * 1024;
 
 export class RespConnection implements SocketClient {
@@ -337,7 +346,7 @@ export class RespConnection implements SocketClient {
       name === "EXEC" ? new GatheredReplies(this.#node.world.clock, this.#waits) : undefined;
     let reply: RespReply | Promise<RespReply>;
     try {
-      this.#guard(name, words.length === 0 ? undefined : bytes);
+      this.#guard(name, words.length, bytes);
       const isPlain = command !== undefined && !isQueued && this.#subscriber.count === 0;
       reply = isPlain ? this.#onKeys(name, words) : this.#replyTo(name, words, observed, gathered);
     } catch (thrown) {
@@ -368,15 +377,17 @@ export class RespConnection implements SocketClient {
   }
 
   /**
-   * Token, rate and memory, once for each command. A client that does not wait for replies relies
+   * Token, rate, memory and `ARGUMENT_COUNTS`, once for each command. A client that does not wait for replies relies
    * on the command, so a refusal also stops the commands that depend on it.
    *
-   * @param bytes left out for a command that was dropped
+   * @param wordCount 0 for a command that was dropped
    */
-  #guard(name: string, bytes: number | undefined): void {
-    if (OPEN_COMMANDS.has(name)) return;
+  #guard(name: string, wordCount: number, bytes: number): void {
     try {
-      if (bytes === undefined) throw this.#dropReason;
+      if (wordCount === 0) throw this.#dropReason;
+      const counts = ARGUMENT_COUNTS.get(name);
+      if (counts !== undefined) expectWords(name, wordCount - 1, counts);
+      if (OPEN_COMMANDS.has(name)) return;
       this.#gate.admit(name);
       if (!UNMETERED.has(name))
         this.#gate.hold(this.#commandBytes + this.#transaction.heldBytes + bytes);
@@ -443,6 +454,7 @@ export class RespConnection implements SocketClient {
           gathered: gathered!, // `#take` makes one for this command
           needsList: this.#identity.mayBePhpredis(words[0]!),
           queue: () => this.#databases.selected,
+          saveSelection: () => this.#databases.saveSelection(),
           allToFlush: () => this.#databases.allToFlush(),
           runOwn: (queued) => this.#runOwn(queued[0]!.toUpperCase(), queued),
           failureOf: (thrown) => this.#failureOf(thrown, observed),

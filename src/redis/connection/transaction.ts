@@ -1,6 +1,7 @@
 /**
  * `MULTI` and `EXEC`, for the port and for HTTP.
  *
+ *   - A transaction that writes several keys is refused, unless it is only a batch or may be split (`cross-slot.ts`).
  *   - The commands on one key are one atomic step (`atomic-step.ts`). `DEL`, `EXISTS`, `MGET` and `MSET` count as one
  *     command for each of their keys.
  *   - Steps run one after the other, in the order of their last commands. Neighbours with the same commands run side by
@@ -13,6 +14,7 @@
  */
 import { HutchError } from "../../base/errors.ts";
 import { ANY_VERSION } from "../atomic-step.ts";
+import { isBatchWrite, refusedTransaction } from "../cross-slot.ts";
 import { CommandQueue, type Placed } from "./command-queue.ts";
 import { CommandError, OK, REPLY_BYTES_MAX, type Reply, ReplyRoom, textBytesOf } from "../reply.ts";
 import type { GatheredReplies } from "./gathered-replies.ts";
@@ -133,6 +135,16 @@ export class Transaction {
     return part;
   }
 
+  /** Call it before `run`. @throws CrossSlot */
+  expectAtomic(isWatching: boolean): void {
+    const writes = this.#units.flatMap(({ queue, parts }) =>
+      parts.flatMap(({ placed }) => (placed.written?.length === 0 ? [] : [{ queue, placed }])),
+    );
+    if (!writesSeveralKeys(writes) || writes.every(({ queue }) => queue.maySplit)) return;
+    if (isWatching || !writes.every(({ placed }) => isBatchWrite(placed.words)))
+      throw refusedTransaction();
+  }
+
   /**
    * Later commands of the client on the same keys wait for it. Gives `undefined` where a watched key has changed.
    *
@@ -202,6 +214,17 @@ export class Transaction {
 }
 
 const nameOf = ({ bucket }: CommandQueue, key: string): string => `${bucket}/${key}`;
+
+function writesSeveralKeys(writes: readonly { queue: CommandQueue; placed: Placed }[]): boolean {
+  const names = new Set<string>();
+  for (const { queue, placed } of writes) {
+    if (placed.written === undefined) return true;
+    // A script is stopped at the second key that it writes.
+    if (writes.length === 1 && placed.words[0] === "EVAL") return false;
+    for (const key of placed.written) if (names.add(nameOf(queue, key)).size > 1) return true;
+  }
+  return false;
+}
 
 /** `undefined` for a queue in which a command may touch any key. */
 function keysByQueue(

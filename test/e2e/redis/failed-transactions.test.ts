@@ -49,6 +49,24 @@ testUnless(lacking("phpredis"))("ioredis, node-redis and phpredis throw", () => 
   );
 });
 
+testUnless(lacking("phpredis"))("they throw for a transaction that writes several keys", () => {
+  const port = freePort();
+  const url = `redis://127.0.0.1:${port}`;
+  return withCluster(
+    1,
+    async () => {
+      const php = PHP.replace('expire("n", 60)', 'decr("m")');
+      expect(await Bun.$`php -r ${php} ${port}`.text()).toBe("CROSSSLOT CROSSSLOT ");
+      for (const client of [new Redis(url), await createClient({ url }).connect()]) {
+        await expect(client.multi().incr("n").decr("m").exec()).rejects.toThrow("CROSSSLOT");
+        expect(await client.exists(["n", "m"])).toBe(0);
+        await client.quit();
+      }
+    },
+    { args: ["--redis-port", `${port}`] },
+  );
+});
+
 test("a retry loop with a new connection for each try learns that two keys cannot be watched", () => {
   const port = freePort();
   const url = `redis://127.0.0.1:${port}`;

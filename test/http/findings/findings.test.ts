@@ -242,7 +242,7 @@ describe("in a cluster", () => {
       accesses.push(new Access(new TokenTable(TOKENS), digest, clock));
       return { access: accesses.at(-1)!, auditSink: (_, fields) => void audited.push(fields) };
     };
-    const cluster = new SimCluster(seed, { nodes, ports });
+    const cluster = new SimCluster(seed, { nodes, ports, flags: { redisMultiKey: "split" } });
     for (const index of cluster.present) cluster.start(index);
     cluster.world.run(15_000);
     const send = (id: string, line: string, body?: unknown) => {

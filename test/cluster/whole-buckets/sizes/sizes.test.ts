@@ -58,7 +58,7 @@ test("above the quota, imports are refused and hints are delivered", () => {
 test.each([{}, { strong: true }, { cache: { bytesMax: "1MiB" } }])(
   "above the quota, Redis commands may only remove: %j",
   (properties) => {
-    const cluster = new SimCluster("redis", { nodes: 4 }).form();
+    const cluster = new SimCluster("redis", { nodes: 4, flags: { redisMultiKey: "split" } }).form();
     expectStatus(cluster, 0, "PUT buckets/app", 200, JSON.stringify(properties));
     cluster.quiesce();
     const clients = [0, 1, 2, 3].map((node) => new SimRedis(cluster, node));
