@@ -204,13 +204,31 @@ test("a changed original reaches the machines, but an edited copy is kept and na
   expect(files()["b/cluster.keys"]).toBe(all["operator/cluster.keys"]!);
 });
 
-test("relative secrets lie beside the configuration, unless the working directory has them", () => {
+const secretsOfA = () => withSecretPaths(readConfigFile(at("a/hutch.toml")), parent);
+
+test("relative secrets lie beside the configuration, unless only the working directory has them", () => {
   run({ machines });
-  fs.writeFileSync(join(parent, "tokens.json"), "");
-  const { content, warnings } = withSecretPaths(readConfigFile(at("a/hutch.toml")), parent);
+  fs.renameSync(at("a/tokens.json"), join(parent, "tokens.json"));
+  const { content, warnings } = secretsOfA();
   expect(content).toMatchObject({ "auth-tokens": "tokens.json", "tls-key": at("a/key.pem") });
   expect(warnings).toEqual([expect.stringContaining(`using ${join(parent, "tokens.json")} from`)]);
 });
+
+test.each([
+  ["auth-tokens", "tokens.json"],
+  ["cluster-key-file", "cluster.keys"],
+  ["tls-key", "key.pem"],
+])(
+  "%s in the working directory is refused if it differs from the file beside the configuration",
+  (name, file) => {
+    run({ machines });
+    const [beside, other] = [at(`a/${file}`), join(parent, file)];
+    fs.copyFileSync(beside, other);
+    expect(secretsOfA()).toMatchObject({ content: { [name]: beside }, warnings: [] });
+    fs.appendFileSync(other, "more");
+    expect(secretsOfA).toThrow(`${name}: ${beside} differs from ${other}`);
+  },
+);
 
 const certificateOf = (path: string) => new X509Certificate(fs.readFileSync(at(path)));
 const seedsOf = (name: string) => configOf(name).seeds.map(({ host }) => host);
