@@ -73,6 +73,8 @@ export const CAPABILITIES = {
   compressedRecords: { version: 15 },
   /** A link leaves its seal to a TLS connection for which the cluster key has vouched. */
   channelBinding: { version: 15 },
+  /** The reply to a claim names the nodes whose claims may be forgotten. */
+  presumedClaimants: { version: 16 },
   /** A node makes the bucket of a first Redis write strong, and serves a strong bucket that is read-only. */
   strongDatabases: { version: 16, refused: "make a strong bucket read-only" },
 } as const;
