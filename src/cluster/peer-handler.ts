@@ -28,6 +28,8 @@ import type {
   Sender,
   MergeMessage,
 } from "./peers/peer-messages.ts";
+import { has } from "./peers/capabilities.ts";
+import { partitionIn } from "../ring/partition.ts";
 import { type Question, type Topics, refusalOf } from "./peers/topics.ts";
 import type { KeyPlace } from "./local/buckets/bucket-properties.ts";
 import { purposeOfWrite } from "./local/node/disk-reserve.ts";
@@ -40,7 +42,7 @@ const FORWARDED_LATELY_MS = 5000;
 
 interface PeerRead {
   readonly request: ReadMessage | ClaimMessage;
-  readonly from: NodeId;
+  readonly sender: Sender;
   readonly waiter: Waiter<PeerReply>;
 }
 
@@ -74,7 +76,7 @@ export class NodePeerHandler {
     switch (request.kind) {
       case "read":
       case "claim":
-        return this.reading.add({ request, from: sender.node, waiter });
+        return this.reading.add({ request, sender, waiter });
       case "merge":
         return takeState(this.node, request, sender.node, waiter);
       case "coordinate":
@@ -129,10 +131,10 @@ export class NodePeerHandler {
   }
 
   private readAll(reads: readonly PeerRead[]): void {
-    for (const { request, from, waiter } of reads) {
+    for (const { request, sender, waiter } of reads) {
       try {
         if (request.kind === "read") this.read(request, waiter);
-        else settle(waiter, this.claim(request, from));
+        else settle(waiter, this.claim(request, sender));
       } catch (thrown) {
         waiter.reject(thrown);
       }
@@ -180,15 +182,18 @@ export class NodePeerHandler {
   }
 
   /** The claim is noted first, so an attempt of this node either has its entry in the store, or never gets one. */
-  private async claim({ entryKey }: ClaimMessage, from: NodeId): Promise<PeerReply> {
+  private async claim({ entryKey }: ClaimMessage, sender: Sender): Promise<PeerReply> {
     const { node } = this;
     const { claims } = node.cluster;
     node.work.foreground.operations++;
-    const claimants = claims.hear(entryKey, from);
+    const claimants = claims.hear(entryKey, sender.node);
     const entry = await this.readEntry(entryKey);
     if (entry !== undefined && !isIdempotencyOver(entry, node.nowMs()))
       claims.settle(entryKey, undefined);
-    return { kind: "claimed", entry: entry ?? EMPTY_BYTES, claimants };
+    const reply = { kind: "claimed", entry: entry ?? EMPTY_BYTES, claimants } as const;
+    const presumed = node.cluster.presumedClaimants(partitionIn(entryKey));
+    const isTold = presumed.length > 0 && has(sender.version, "presumedClaimants");
+    return isTold ? { ...reply, presumed } : reply;
   }
 
   private async readSide(key: Uint8Array): Promise<PeerReply> {

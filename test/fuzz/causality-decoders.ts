@@ -279,7 +279,10 @@ const tokens: readonly Decoder[] = [
   }),
   decoder({
     name: "remembered write",
-    covers: ["cluster/local/replica/idempotency.ts recall"],
+    covers: [
+      "cluster/local/replica/idempotency.ts recall",
+      "cluster/local/replica/idempotency.ts decodeRemembered",
+    ],
     valid: fc
       .tuple(arbitraryRecord, arbitraryActor, counter, fc.string({ maxLength: 20 }), fc.nat())
       .map(([record, actor, own, token, conflictDropped]) =>

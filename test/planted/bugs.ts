@@ -18,6 +18,7 @@ import { BLOB_BUGS } from "./blob-bugs.ts";
 import { BUCKETS } from "./bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
 import { CLAIM_BUGS } from "./claim-bugs.ts";
+import { CONDITION_BUGS } from "./condition-bugs.ts";
 import { CLOCKS } from "./clock-bugs.ts";
 import { COLD } from "./cold-bugs.ts";
 import { CONNECTIONS } from "./connection-bugs.ts";
@@ -761,6 +762,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...LOAD,
   ...ATTEMPTS,
   ...CLAIM_BUGS,
+  ...CONDITION_BUGS,
   ...CLOCKS,
   ...COLD,
   ...LARGE,

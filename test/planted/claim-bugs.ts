@@ -7,7 +7,60 @@ const CLAIMS = "local/replica/claims";
 const LOOKUP = "keys/replicated/attempt-lookup";
 const RECALL = "keys/replicated/recall-attempt";
 
+const KNOWN = "local/node/known-cluster";
+const FIRST_ATTEMPTS =
+  "a restart beside a dead node holds up no first attempt, and the others for ten minutes";
+
 export const CLAIM_BUGS: readonly PlantedBug[] = [
+  foundIn("an increment counts once although the other replicas restart")(
+    "restart-forgets-claims",
+    "A restarted node takes its empty table for proof that no attempt has begun.",
+    KNOWN,
+    "ports.directory.previousGeneration > 0",
+    "false",
+  ),
+  foundIn("an increment counts once although the only replica with its claim restarts")(
+    "restart-not-reported",
+    "Only the coordinator's own restart holds up a retry.",
+    "peer-handler",
+    "presumed.length > 0 &&",
+    "false &&",
+  ),
+  foundIn("an increment counts once although its claims are evicted")(
+    "eviction-forgets-claims",
+    "An evicted claim leaves no trace.",
+    CLAIMS,
+    "this.missed.noteEvicted(node, untilMs);",
+    "void [node, untilMs];",
+  ),
+  foundIn("an increment counts once although its coordinator's disk takes it back")(
+    "rollback-forgets-attempt",
+    "A coordinator denies an attempt that it has sent, and its disk has taken back.",
+    "local/node/local-data",
+    "cluster.claims.missed.noteAll();",
+    "void cluster;",
+  ),
+  foundIn("a retry waits for a coordinator that a layout change has passed over")(
+    "passed-over-claimant-ignored",
+    "New replicas go on without the silent node that their layout has passed over.",
+    LOOKUP,
+    "missed.wasPassedOverLately(id) &&",
+    "false &&",
+  ),
+  foundIn(FIRST_ATTEMPTS)(
+    "restart-stops-counters",
+    "After a restart beside a dead node, first attempts fail too.",
+    LOOKUP,
+    "if (this.#write.request.isFirstAttempt === true) return;",
+    "",
+  ),
+  foundIn(FIRST_ATTEMPTS)(
+    "refusal-drops-first-mark",
+    "An increment that one coordinator has refused counts as a retry at the next.",
+    RECALL,
+    "if (!mayBeMintedTwice(write.request)) return write;",
+    "",
+  ),
   foundIn("an increment counts once after a pause")(
     "silent-claimant-ignored",
     "A retry goes on without the node that has begun the first attempt.",

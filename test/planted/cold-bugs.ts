@@ -47,7 +47,7 @@ export const COLD: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/local/node/take-state.ts",
-        find: "store.whenCached(this.#message.internalKey);",
+        find: "store.whenCached(internalKey);",
         replace: "undefined;",
       },
     ],

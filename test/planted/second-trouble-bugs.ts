@@ -9,7 +9,7 @@ export const SECOND_TROUBLE_BUGS: readonly PlantedBug[] = [
     "lookup-awaits-lossy-node",
     "A lookup that needs a slow node waits for the lossy one too.",
     "keys/replicated/attempt-lookup",
-    "!this.spared.includes(node) || this.#claimants.includes(node)",
+    "isNeeded || !this.spared.includes(node)",
     "true",
   ),
   bug(

@@ -244,8 +244,8 @@ export const STAGES: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/local/replica/replica.ts",
-        find: "after, options.side, false)",
-        replace: "after, stored && after === options.encoded ? undefined : options.side, false)",
+        find: "after, side, false)",
+        replace: "after, stored && after === options.encoded ? undefined : side, false)",
       },
     ],
   },

@@ -3,7 +3,8 @@
  * belongs to the receiver.
  *
  *   record        flags u8: bit 0 serving, bits 1-2 absent, same, present | record, only where present
- *   claimed       entry | count varint | node 8 ...
+ *   claimed       entry | if it has presumed claimants: 65,537 varint, count varint, node 8 ... |
+ *                 count varint | node 8 ...
  *   stored        flags u8: bit 0 durable
  *   coordinated   flags u8: bit 0 replay, bit 1 result, bit 2 value omitted, bit 3 unsent bytes | context text |
  *                 record | nowMs, dropped varints | acks: n ok primary hinted durable varints | session text |
@@ -94,6 +95,8 @@ export const SCAN_ENTRIES_MAX = 65_536;
 
 /** More than a cluster has members. */
 const CLAIMANTS_MAX = 65_536;
+/** In the place of the number of claimants: the presumed ones come first. */
+const HAS_PRESUMED = CLAIMANTS_MAX + 1;
 const NODE_ID_BYTES = 8;
 
 const STATES: readonly RecordReply["state"][] = ["absent", "same", "present"];
@@ -141,8 +144,16 @@ function encodeRecord(writer: ByteWriter, reply: RecordReply): void {
   if (state === IS_PRESENT) writer.bytes(reply.record);
 }
 
-function encodeClaimed(writer: ByteWriter, { entry, claimants }: ClaimedReply): void {
+function encodeClaimed(writer: ByteWriter, { entry, claimants, presumed }: ClaimedReply): void {
   writer.bytes(entry);
+  if (presumed !== undefined) {
+    writer.varint(HAS_PRESUMED);
+    writeClaimants(writer, presumed);
+  }
+  writeClaimants(writer, claimants);
+}
+
+function writeClaimants(writer: ByteWriter, claimants: readonly NodeId[]): void {
   writer.varint(claimants.length);
   for (const node of claimants) writeNodeId(writer, node);
 }
@@ -218,10 +229,23 @@ function decodeRecord(reader: ByteReader): RecordReply {
 
 function decodeClaimed(reader: ByteReader): ClaimedReply {
   const entry = reader.view();
+  const start = reader.offset;
+  if (reader.varint() === HAS_PRESUMED)
+    return {
+      kind: "claimed",
+      entry,
+      presumed: readClaimants(reader),
+      claimants: readClaimants(reader),
+    };
+  reader.offset = start;
+  return { kind: "claimed", entry, claimants: readClaimants(reader) };
+}
+
+function readClaimants(reader: ByteReader): NodeId[] {
   const count = readCount(reader, CLAIMANTS_MAX, NODE_ID_BYTES);
   const claimants: NodeId[] = [];
   for (let i = 0; i < count; i++) claimants.push(readNode(reader));
-  return { kind: "claimed", entry, claimants };
+  return claimants;
 }
 
 function decodeCoordinated(reader: ByteReader): CoordinatedReply {

@@ -77,7 +77,7 @@ export interface MergeMessage extends Traced, Compressible {
   readonly record: Uint8Array;
   /** `handoff`: a delivered hint. `repair`: read repair. `link`: from another cluster. */
   readonly purpose: "write" | "repair" | "handoff" | "link";
-  /** Refuse with `precondition-failed` unless the replica's own state is covered by the record. */
+  /** Refuse with `precondition-failed` if the replica holds a rival of the write (`rival-writes.ts`). */
   readonly isConditional: boolean;
   readonly side: SideEntry | undefined;
   /** That of the `Forwarder`, in the merge that goes back to it. */
@@ -301,6 +301,8 @@ export interface ClaimedReply {
   readonly entry: Uint8Array;
   /** The nodes that have claimed the write there, without the two ends. */
   readonly claimants: readonly NodeId[];
+  /** The replicas whose claims it may have forgotten (`missed-claims.ts`). Since version 16. */
+  readonly presumed?: readonly NodeId[];
 }
 
 export interface StoredReply {

@@ -118,7 +118,8 @@ export class Counting implements WorkloadRun {
     const stage = this.#stage;
     const attempts = doubts + Number(isKnown);
     const mayRepeat =
-      stage.mayMissClaim(startMs, endMs) || (!isStrict && stage.mayLackMajority(startMs, endMs));
+      stage.mayMissClaim(startMs, endMs, true) ||
+      (!isStrict && stage.mayLackMajority(startMs, endMs));
     return mayRepeat ? attempts : Math.min(1, attempts);
   }
 
@@ -131,7 +132,7 @@ export class Counting implements WorkloadRun {
   ): Promise<Heard> {
     const world = this.#world;
     const node = world.present[draw % world.present.length]!;
-    // Every attempt calls itself the first, as the duplicates of a proxy do. That must not matter to a PATCH.
+    // Every attempt calls itself the first, as the duplicates of a proxy do. That matters only after a restart.
     const headers = { "Idempotency-Key": idempotencyKey, "X-Attempt": "first" };
     const body = JSON.stringify({ increment: step.amount });
     const onEnd = (): void => void (own.endMs = world.nowMs);

@@ -99,14 +99,18 @@ export class Stage {
 
   /**
    * May the attempts of one write in that period miss each other, although each has reached a majority? A silent node
-   * alone is no reason (docs/merging.md#retries-and-double-counting).
+   * alone is no reason (docs/merging.md#retries-and-double-counting). Nor is a restart, unless the retries call
+   * themselves first attempts.
    */
-  mayMissClaim(fromMs: number, untilMs: number): boolean {
+  mayMissClaim(fromMs: number, untilMs: number, areRetriesMarked = false): boolean {
     const { cluster, plan } = this;
     const isWithin = (atMs: number): boolean => atMs >= fromMs && atMs <= untilMs;
     const { olderNodes = [], olderProtocol = OLDER_PROTOCOL_DEFAULT } = plan;
     if (olderNodes.length > 0 && olderProtocol < CLAIMS_PROTOCOL) return true;
     if (cluster.layoutChangesMs.some(isWithin) && this.wasTrouble(fromMs, untilMs)) return true;
+    const isRestartSafe =
+      !areRetriesMarked && olderNodes.length === 0 && cluster.config.fsync !== "os";
+    if (isRestartSafe) return false;
     return cluster.hasEndBetween(fromMs, untilMs) && this.#wasWidespread(fromMs, untilMs);
   }
 

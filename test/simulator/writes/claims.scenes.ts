@@ -1,6 +1,7 @@
 /** A coordinator falls silent at the worst moment, and the retry goes to another (docs/decisions/writes.md#claims). */
 import { deepStrictEqual as same, ok } from "node:assert";
-import { WAKING_MS } from "../../../src/cluster/local/replica/claims.ts";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { CLAIMED_WRITES_MAX, WAKING_MS } from "../../../src/cluster/local/replica/claims.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
 import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
 import { failedReply } from "../../../src/cluster/peers/peer-failure.ts";
@@ -118,6 +119,32 @@ function overtaken(meanwhile: (first: ScriptedNode) => void): void {
   same(countAt(c), "1");
 }
 
+/** The first replica is cut off with the only copy of an increment, and the others lose their claims of it. */
+function forgotten([a, b, c]: ScriptedNode[], forget: () => void): void {
+  const bringBack = strikeAsItSends(a, "cut");
+  forget();
+  for (const node of [b, c]) {
+    const error = errorOf(() => a.cluster.run(increment(node)));
+    same([error?.code, error?.message.includes(`node "${a.name}"`)], [UNKNOWN, true]);
+  }
+  bringBack();
+  ok(a.cluster.run(increment(b)).isReplay);
+  a.cluster.pass(5000);
+  same(countAt(c), "1");
+}
+
+/** `ScriptedNode.restart` would wait until a node that is cut off sees it too. */
+function restartBeside(node: ScriptedNode, other: ScriptedNode): void {
+  const { cluster, index, id } = node;
+  cluster.sim.crash(index);
+  cluster.until("it is down", () => !other.local.view.isUp(id));
+  cluster.sim.restart(index);
+  cluster.until("it starts", () => node.isRunning);
+  node.attach();
+  const serves = (): boolean => [node, other].every(({ local }) => local.view.isServing(id));
+  cluster.until("it serves", serves, MINUTE_MS);
+}
+
 const AIMED = Object.keys(FAULTS).flatMap((fault) => [
   [`an increment counts once after a ${fault}`, () => silentCoordinator(fault, increment)],
   [`a conditional write is stored once after a ${fault}`, () => silentCoordinator(fault, create)],
@@ -132,6 +159,89 @@ export const CLAIM_SCENES: Record<string, () => void> = {
         from === nodes[0] && to === nodes[missing] && request.kind === "claim" ? "full" : undefined;
       silentCoordinator("cut", increment, nodes);
     }
+  },
+  "an increment counts once although the other replicas restart"() {
+    for (const count of [3, 5]) {
+      const [a, b, c] = formed(count);
+      forgotten([a, b, c], () => {
+        restartBeside(b, c);
+        restartBeside(c, b);
+      });
+    }
+  },
+  "an increment counts once although the only replica with its claim restarts"() {
+    for (const at of [1, 2]) {
+      const nodes = formed();
+      const [a, restarting, other] = [nodes[0], nodes[at], nodes[3 - at]];
+      a.cluster.intercept = ({ from, to, request }) =>
+        from === a && to === other && request.kind === "claim" ? "full" : undefined;
+      forgotten(nodes, () => {
+        restartBeside(restarting, other);
+        a.cluster.pass(MINUTE_MS);
+      });
+    }
+  },
+  "an increment counts once although its claims are evicted"() {
+    const [a, b, c] = formed();
+    forgotten([a, b, c], () => {
+      for (const { local } of [b, c])
+        for (let at = 0; at < CLAIMED_WRITES_MAX; at++) local.cluster.claims.begin(utf8(`${at}`));
+    });
+  },
+  "an increment counts once although its coordinator's disk takes it back"() {
+    const [a, b, c] = formed();
+    const { cluster } = a;
+    // Only the second replica gets the write.
+    cluster.intercept = ({ to, request }) =>
+      to === c && request.kind === "merge" ? "full" : undefined;
+    a.disk.faults.quotaBytes = 1;
+    same(retry(a), UNKNOWN);
+    same([a.stored("k").length, b.stored("k").length], [0, 1]);
+    cluster.down(b);
+    a.disk.faults.quotaBytes = Infinity;
+    cluster.pass(10_000);
+    cluster.intercept = undefined;
+    same(retry(a), UNKNOWN);
+    cluster.up(b);
+    same([retry(a), countAt(c)], ["accepted", "1"]);
+  },
+  "a retry waits for a coordinator that a layout change has passed over"() {
+    const cluster = new ScriptedCluster(5, { flags: { passOverAfterMs: "2s" } });
+    const [a, b, c, d, e] = cluster.walk("k");
+    for (const node of cluster.nodes) node.patch(`other-${node.name}`, ONE_MORE, { level: "ALL" });
+    cluster.intercept = ({ from, to, request }) =>
+      from === a && to === c && request.kind === "claim" ? "full" : undefined;
+    strikeAsItSends(a, "cut");
+    // The only replica with the claim leaves.
+    void new SimOperator(cluster.sim).leave(b.index);
+    const hasMoved = ({ local: { view } }: ScriptedNode): boolean =>
+      !view.isChanging && !view.planned.has(b.id);
+    cluster.until("the change ends", () => [c, d, e].every(hasMoved), MINUTE_MS);
+    same([retry(c), retry(d)], [UNKNOWN, UNKNOWN]);
+    cluster.pass(IDEMPOTENCY_WINDOW_MS);
+    c.patch("k", ONE_MORE, { idempotencyKey: "later" });
+  },
+  "a restart beside a dead node holds up no first attempt, and the others for ten minutes"() {
+    const [a, b, c, d] = formed(5);
+    const { cluster } = a;
+    cluster.down(a);
+    same(retry(b), "accepted");
+    c.restart();
+    const startMs = cluster.nowMs;
+    const outcomeAt = (node: ScriptedNode, idempotencyKey: string, isFirstAttempt = false) =>
+      codeOf(() => node.patch("k", ONE_MORE, { idempotencyKey, isFirstAttempt }));
+    for (const node of [b, c, d]) same(outcomeAt(node, node.name, true), "accepted");
+    same([retry(d), outcomeAt(d, ""), outcomeAt(d, "held")], ["accepted", "accepted", UNKNOWN]);
+    // The next coordinator gets the mark, if the first one refuses the write.
+    holdLease(b, b, "slow");
+    same(outcomeAt(d, "passed on", true), "accepted");
+    cluster.pass(startMs + IDEMPOTENCY_WINDOW_MS - MINUTE_MS - cluster.nowMs);
+    same(outcomeAt(d, "held"), UNKNOWN);
+    cluster.pass(MINUTE_MS);
+    same([outcomeAt(d, "held"), b.values("k")], ["accepted", ["7"]]);
+    cluster.down(b);
+    c.restart();
+    same(outcomeAt(d, "through fallback nodes", true), "accepted");
   },
   "a retry asks a claimant that stands aside"() {
     const [a, b] = formed();

@@ -245,11 +245,15 @@ export const arbitraryReply: fc.Arbitrary<PeerReply> = fc.oneof(
     state: fc.constant("present" as const),
     record: bytes,
   }),
-  fc.record({
-    kind: fc.constant("claimed" as const),
-    entry: bytes,
-    claimants: fc.array(node, { maxLength: 4 }),
-  }),
+  fc.record(
+    {
+      kind: fc.constant("claimed" as const),
+      entry: bytes,
+      claimants: fc.array(node, { maxLength: 4 }),
+      presumed: fc.array(node, { minLength: 1, maxLength: 4 }),
+    },
+    { requiredKeys: ["kind", "entry", "claimants"] },
+  ),
   fc.record({ kind: fc.constant("stored" as const), isDurable: fc.boolean() }),
   fc.record({
     kind: fc.constant("coordinated" as const),

@@ -4,6 +4,7 @@
  *   the replicas              all are awaited, because an attempt with an unknown outcome may exist at only one
  *   those that stand aside    are asked only if the others are too few, and then the quickest suffice
  *   the claimants             are asked as soon as one is known, even if it is down or stands aside
+ *   the presumed claimants    likewise (`replica/missed-claims.ts`), unless the client marks a first attempt
  *
  * The first entry ends the lookup. `recall-attempt.ts` judges a lookup that has found none.
  */
@@ -32,6 +33,7 @@ export class AttemptLookup {
   readonly #claim: Claim | undefined;
   /** These lists have each member at most once. */
   readonly #claimants: NodeId[] = [];
+  readonly #presumed: NodeId[] = [];
   readonly #asked: NodeId[] = [];
   readonly #pending: NodeId[] = [];
   readonly #standIns: NodeId[] = [];
@@ -67,6 +69,7 @@ export class AttemptLookup {
       for (const replica of set.primaries.slice(set.owners.length))
         if (!replica.isSelf && !set.isReplicaDown(replica)) this.#askOrSpare(replica.node);
       this.#askClaimants(this.#claim.rivals);
+      this.#askPresumed(this.#presumedHere());
     }
     this.#advance();
     return this.#outcome.promise;
@@ -86,6 +89,11 @@ export class AttemptLookup {
   /** A claimant that has not responded, and so may have applied the write. */
   get silentClaimant(): NodeId | undefined {
     return this.#claimants.find((node) => !this.unaware.includes(node));
+  }
+
+  /** A silent node of which no claim is known, but one may have been forgotten. */
+  get silentPresumed(): NodeId | undefined {
+    return this.#presumed.find((node) => !this.unaware.includes(node));
   }
 
   #askOrSpare(node: NodeId): void {
@@ -111,6 +119,28 @@ export class AttemptLookup {
     for (const node of claimants) {
       if (node === id || !view.planned.has(node) || this.#claimants.includes(node)) continue;
       this.#claimants.push(node);
+      this.#ask(node);
+    }
+  }
+
+  /** A member that was passed over may no longer be a replica. */
+  #presumedHere(): NodeId[] {
+    const { holders, partition, view } = this.#set;
+    const { missed } = this.#node.cluster.claims;
+    const presumed = holders.filter((node) => missed.includes(node));
+    for (const { id, partitions } of view.state.absences.values())
+      if (missed.wasPassedOverLately(id) && partitions.includes(partition)) presumed.push(id);
+    return presumed;
+  }
+
+  /** Holding up first attempts too would stop all counters after a restart beside a dead node. */
+  #askPresumed(presumed: readonly NodeId[]): void {
+    if (this.#write.request.isFirstAttempt === true) return;
+    const { id, view } = this.#node;
+    for (const node of presumed) {
+      const isMember = node !== id && view.planned.has(node);
+      if (!isMember || this.#presumed.includes(node)) continue;
+      this.#presumed.push(node);
       this.#ask(node);
     }
   }
@@ -153,13 +183,17 @@ export class AttemptLookup {
         return this.#end(entry);
       this.unaware.push(node);
       if (reply.kind === "claimed") this.#askClaimants(reply.claimants);
+      if (reply.kind === "claimed" && reply.presumed !== undefined)
+        this.#askPresumed(reply.presumed.filter((one) => this.#set.isOwner(one)));
     }
     this.#advance();
   }
 
   #advance(): void {
-    for (const node of this.#pending)
-      if (!this.spared.includes(node) || this.#claimants.includes(node)) return;
+    for (const node of this.#pending) {
+      const isNeeded = this.#claimants.includes(node) || this.#presumed.includes(node);
+      if (isNeeded || !this.spared.includes(node)) return;
+    }
     if (this.spared.length > 0 && !this.#hasEnough) {
       for (const node of this.spared) this.#ask(node);
       if (this.#pending.length > 0) return;

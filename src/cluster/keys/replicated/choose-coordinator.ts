@@ -4,7 +4,7 @@
  *
  *   coordinator   the first serving replica in ring order, so that one node decides all conditions on a key
  *                 with a context and no condition: this node if it is a serving replica, and otherwise the first
- *                 if no replica is reachable and the level is sloppy: the first healthy fallback node
+ *                 if no replica is reachable for a sloppy write without a condition: the first healthy fallback node
  *   another node  forward the whole write; that node coordinates it and never forwards it (at-most-once versioning)
  *   this node     coordinate it (`coordinate-put.ts`)
  *
@@ -228,7 +228,7 @@ export function coordinateForwarded(
   const set = node.cluster.replicaSets.of(write.place);
   const isMinter = set.hasSelf
     ? set.view.isServing(set.view.self)
-    : write.request.consistency.isSloppy && node.cluster.health.coordinators(set).length === 0;
+    : mayFallBack(write.request) && node.cluster.health.coordinators(set).length === 0;
   if (!isMinter) throw unavailable("write", 0, write.request.consistency.w);
   if (isPassingOn(node, set, write)) return passOn(node, write, waiter);
   refuseHopeless(set, write.request);
@@ -272,7 +272,12 @@ function mintersOf(node: LocalNode, set: ReplicaSet, request: WriteRequest): rea
   if (isCommand) return minters;
   if (mayStayHere(node, request) && minters.includes(node.id))
     return [node.id, ...minters.toSpliced(minters.indexOf(node.id), 1)];
-  return minters.length === 0 && request.consistency.isSloppy ? set.fallbacks() : minters;
+  return minters.length === 0 && mayFallBack(request) ? set.fallbacks() : minters;
+}
+
+/** A fallback node has only its hints, on which it would decide a condition wrongly. */
+function mayFallBack(request: WriteRequest): boolean {
+  return request.consistency.isSloppy && !dependsOnStored(request);
 }
 
 /** A far node is the best coordinator for its own clients, unless a claim would add a long round trip. */
@@ -289,7 +294,10 @@ function minterUnreachable({ view }: ReplicaSet, node: NodeId): HutchError {
   );
 }
 
-/** A conditional write needs a quorum of primary replicas, whatever its level. */
+/**
+ * A conditional write needs a quorum of primary replicas, whatever its level. Explicit counts stay quorums in a layout
+ * with more replicas only if those for reads overlap them (`consistencyAmong`).
+ */
 function withQuorumOfOwners(write: PendingWrite): PendingWrite {
   const { request } = write;
   if (!dependsOnStored(request)) return write;
@@ -297,7 +305,9 @@ function withQuorumOfOwners(write: PendingWrite): PendingWrite {
   const quorum = quorumOf(consistency.n);
   const w = Math.max(consistency.w, quorum);
   const pw = Math.max(consistency.pw, quorum);
-  return { ...write, request: { ...request, consistency: { ...consistency, w, pw } } };
+  const r = Math.max(consistency.r, quorum);
+  const pr = Math.max(consistency.pr, quorum);
+  return { ...write, request: { ...request, consistency: { ...consistency, r, w, pr, pw } } };
 }
 
 /** The sibling that exceeds the limit may come from the first attempt of the same write. */

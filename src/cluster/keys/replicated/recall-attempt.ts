@@ -7,8 +7,8 @@
  * one has to respond: it returns its entry, or never applies its attempt.
  *
  * The lookup costs a round trip, and is skipped for a write that its client marks as a first attempt
- * (docs/decisions/writes.md). Invariant: the mark changes nothing for a PATCH, a conditional write or a write
- * that reads a quorum first, and no node passes it to a second coordinator.
+ * (docs/decisions/writes.md). Invariant: a PATCH, a conditional write and a write that reads a quorum first are
+ * always looked up. For the first two, the mark only waives the presumed claimants (`replica/missed-claims.ts`).
  *
  * A proxy may repeat or delay a request, so a marked write is also looked up in these cases:
  * - The coordinator may be behind: it is a fallback node, slow or lossy, or within five seconds it has started, paused
@@ -44,8 +44,9 @@ export function isTakenAsNew(node: LocalNode, request: WriteRequest): boolean {
   return node.cluster.steadiness.isSteady(node.view);
 }
 
-/** The write as a second coordinator gets it. */
+/** The write as a second coordinator gets it. A PATCH or a condition gets there only after a certain refusal. */
 export function asRetry(write: PendingWrite): PendingWrite {
+  if (!mayBeMintedTwice(write.request)) return write;
   return { ...write, request: { ...write.request, isFirstAttempt: false } };
 }
 
@@ -78,10 +79,12 @@ export async function recallElsewhere(
     return;
   }
   // The replication of the earlier attempt may have arrived meanwhile.
-  const { silentClaimant } = lookup;
-  if (silentClaimant !== undefined && isRemembered(node, key)) return claim?.cancel();
+  const { silentClaimant, silentPresumed } = lookup;
+  if ((silentClaimant ?? silentPresumed) !== undefined && isRemembered(node, key))
+    return claim?.cancel();
   expectUnaware(request, set, lookup);
   if (silentClaimant !== undefined) throw claimantSilent(node.view.nameOf(silentClaimant));
+  if (silentPresumed !== undefined) throw presumedSilent(node.view.nameOf(silentPresumed));
   // A node that stands aside may have gone on without a majority, and then has the only claim.
   const isCleared = (owner: NodeId): boolean =>
     lookup.unaware.includes(owner) || (claim === undefined && lookup.spared.includes(owner));
@@ -127,5 +130,14 @@ function claimantSilent(name: string): HutchError {
     "write-indeterminate",
     `Cannot tell whether the write is applied: node "${name}" has begun an attempt with its Idempotency-Key, ` +
       "and does not respond; retry it when that node is back, and only with that Idempotency-Key",
+  );
+}
+
+function presumedSilent(name: string): HutchError {
+  return new HutchError(
+    "write-indeterminate",
+    `Cannot tell whether the write is applied: node "${name}" does not respond, and the others may have forgotten ` +
+      "its attempt, as after a restart; retry with the same Idempotency-Key when that node is back, " +
+      'and send "X-Attempt: first" with the first request of each new Idempotency-Key',
   );
 }

@@ -8,6 +8,7 @@
 import type { Actor } from "../../../causality/actor.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
+import { dependsOnStored } from "../../../quorum/operation.ts";
 import { WriteQuorums } from "../../../quorum/write-quorum.ts";
 import type { WriteBatch } from "../../../storage/store.ts";
 import { isChunkKey } from "../../local/buckets/chunk-bucket.ts";
@@ -40,6 +41,8 @@ export class ReplicationPlan implements MintPlan {
    * reader, so it can wait for anti-entropy.
    */
   readonly keepsHints: boolean;
+  /** The replicas refuse the write if they hold a rival. A key's only replica has none. */
+  readonly isConditional: boolean;
   readonly actor: Actor | undefined;
   readonly before: Record | undefined;
   readonly shared: SharedBatch | undefined;
@@ -66,6 +69,7 @@ export class ReplicationPlan implements MintPlan {
     this.set = set;
     this.quorums = new WriteQuorums(write.request.consistency, set.ownerSets);
     this.keepsHints = !isChunkKey(write.place.internalKey);
+    this.isConditional = dependsOnStored(write.request) && set.holders.length > 1;
     this.actor = standIn?.actor;
     this.before = standIn?.before;
     this.#chooseRecipients(standIn !== undefined);

@@ -18,7 +18,6 @@ import { HutchError } from "../../../base/errors.ts";
 import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import { dependsOnStored } from "../../../quorum/operation.ts";
 import { storedContentOf } from "../../../storage/store.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
@@ -49,7 +48,7 @@ const CANNOT_TAKE: ReadonlySet<string> = new Set(["disk-full", "shutting-down", 
 export interface Version {
   /**
    *   minted     just assigned, in one batch with the local hints
-   *   replayed   assigned to an earlier attempt, whose condition has already held; `encoded` is empty
+   *   replayed   assigned to an earlier attempt, which may have lost against a rival; `encoded` is empty
    *   imported   assigned elsewhere, and merged here if this node is a replica
    *   linked     the same from a linked cluster, which the replicas trust
    */
@@ -179,12 +178,15 @@ export class Replication implements Expiring {
 
   /**
    * Stores a replayed write again. Its idempotency entry may have arrived without the write itself, and replicas that
-   * were up then may be down now, so a replay acknowledges only a state that is certainly stored here.
+   * were up then may be down now, so a replay acknowledges only a state that is certainly stored here. This
+   * replica refuses a conditional write as any other does.
    */
   async #keepAgain(): Promise<void> {
-    const { set, write } = this.#plan;
+    const { set, write, isConditional } = this.#plan;
+    const { record, side } = this.#version;
     const hints = this.#keepOwnHints();
-    if (set.hasSelf) await this.#node.data.replica.merge(write.place, this.#version.record);
+    const options = isConditional ? { isConditional, side } : undefined;
+    if (set.hasSelf) await this.#node.data.replica.merge(write.place, record, options);
     else if ((await hints) === 0) throw unavailable("write", 0, write.request.consistency.w);
     await this.#version.durable;
   }
@@ -249,7 +251,7 @@ export class Replication implements Expiring {
         record,
         content,
         purpose: kind === "linked" ? "link" : "write",
-        isConditional: kind !== "replayed" && dependsOnStored(request),
+        isConditional: this.#plan.isConditional,
         side,
         trace,
       });
@@ -393,6 +395,8 @@ export class Replication implements Expiring {
   }
 }
 
+/** A replay that meets a rival may still be stored elsewhere. */
 function isDefinite(cause: unknown): boolean {
-  return cause instanceof HutchError && cause.code !== "write-indeterminate";
+  if (!(cause instanceof HutchError)) return false;
+  return cause.code !== "write-indeterminate" && cause.code !== "precondition-failed";
 }

@@ -21,6 +21,7 @@ import { admitted } from "../../local/node/take-state.ts";
 import type { Claim } from "../../local/replica/claims.ts";
 import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
+import { receiptKeyOf } from "../../local/replica/rival-writes.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import { overloaded, unavailable } from "../request/errors.ts";
 import { type PendingWrite, inTime, needsOneCoordinator } from "../request/pending-write.ts";
@@ -50,14 +51,18 @@ export function turnBackLarge({ node }: Coordinator, { request, place }: Pending
   return undefined;
 }
 
-/** A write reads its key, its idempotency entry, and the hints that it adds to. */
+/** A write reads its key, its idempotency entry and receipt, and the hints that it adds to. */
 export function fetchColdBlocks({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
   const { store, data } = node;
   if (!store.cold.shouldAsk()) return undefined;
   const { internalKey } = write.place;
   const { idempotencyKey } = write.request;
   const keys = set.hasSelf ? [internalKey] : [internalKey, ...data.hints.keysOf(internalKey)];
-  if (idempotencyKey !== "") keys.push(idempotencyKeyOf(internalKey, idempotencyKey));
+  if (idempotencyKey !== "") {
+    const entryKey = idempotencyKeyOf(internalKey, idempotencyKey);
+    keys.push(entryKey);
+    if (dependsOnStored(write.request)) keys.push(receiptKeyOf(entryKey, node.id));
+  }
   for (const replica of set.primaries)
     if (set.isReplicaDown(replica)) keys.push(hintKey(replica.node, internalKey));
   return bounded(node, store.cold.whenCached(keys), write);

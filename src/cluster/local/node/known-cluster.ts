@@ -14,6 +14,7 @@ import { ReplicaSets } from "../view/replica-sets.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import { AnnouncedVersions } from "./announced-versions.ts";
 import { LeftOver } from "./left-over.ts";
+import type { NodeDirectory } from "./node-config.ts";
 import type { NodeEvents } from "./node-events.ts";
 import { Steadiness } from "./steadiness.ts";
 
@@ -25,6 +26,7 @@ interface Parts {
   readonly peers: Peers;
   readonly events: NodeEvents;
   readonly buckets: Buckets;
+  readonly ports: { readonly directory: NodeDirectory };
 }
 
 export class KnownCluster {
@@ -44,7 +46,8 @@ export class KnownCluster {
   readonly claims: Claims;
   readonly #id: NodeId;
 
-  constructor({ id, clock, logger, store, peers, events, buckets }: Parts, views: ViewHolder) {
+  constructor(parts: Parts, views: ViewHolder) {
+    const { id, clock, logger, store, peers, events, buckets, ports } = parts;
     this.#id = id;
     this.views = views;
     this.copies = new BucketCopies(buckets, views);
@@ -58,6 +61,17 @@ export class KnownCluster {
     this.steadiness = new Steadiness(clock);
     this.claims = new Claims(clock);
     events.paused.on((gapMs) => this.claims.notePause(gapMs));
+    if (ports.directory.previousGeneration > 0) this.claims.missed.noteAll();
+    this.claims.missed.noteAbsences(views.view.state.absences);
+    events.layoutsLearned.on(({ absences }) => this.claims.missed.noteAbsences(absences));
+  }
+
+  /** The replicas of a partition, in any bucket, whose claims this node may have forgotten. */
+  presumedClaimants(partition: number): NodeId[] {
+    const { missed } = this.claims;
+    if (missed.isEmpty || partition >= this.views.view.layout.q) return [];
+    const replicas = this.copies.all().flatMap((n) => this.views.view.holders(partition, n));
+    return [...new Set(replicas)].filter((node) => node !== this.#id && missed.includes(node));
   }
 
   /** True if this node is a replica of the key in any active layout, and may store the key now. */

@@ -27,6 +27,7 @@ import { NO_PEERS } from "../view/alone.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import { HORIZON, type Horizon } from "./horizon.ts";
+import type { Claims } from "../replica/claims.ts";
 import type { LocalBuckets } from "./local-buckets.ts";
 import type { NodeConfig, NodeDirectory } from "./node-config.ts";
 import type { NodeParameters } from "./node-parameters.ts";
@@ -43,7 +44,7 @@ interface Parts {
   readonly ports: { readonly directory: NodeDirectory };
   readonly time: { readonly trusted: TrustedClock; readonly horizon: Horizon };
   readonly buckets: LocalBuckets;
-  readonly cluster: { readonly views: ViewHolder };
+  readonly cluster: { readonly views: ViewHolder; readonly claims: Claims };
 }
 
 /**
@@ -153,11 +154,14 @@ export class LocalData {
   }
 
   /** The amendments of the system tables that belong to no mechanism. */
-  #subscribeTables({ buckets, time }: Parts): void {
+  #subscribeTables({ buckets, time, cluster }: Parts): void {
     const { state, hints, replica } = this;
     const { needsRepair } = hints;
     needsRepair.onUnsaved = () => state.save(needsRepair);
-    replica.writer.onOwnDotLost = () => state.lost("rolled-back-write");
+    replica.writer.onOwnDotLost = () => {
+      state.lost("rolled-back-write");
+      cluster.claims.missed.noteAll();
+    };
     state.afterDamage(FLOORS, () => buckets.floors.rewrite());
     state.afterDamage(CEILING, () => replica.writer.rewriteCeiling());
     state.afterDamage(HORIZON, () => time.horizon.save());

@@ -8,6 +8,7 @@ import type { NodeId } from "../../../gossip/member.ts";
 import type { MergeMessage, PeerReply } from "../../peers/peer-messages.ts";
 import type { MergeTally } from "../replica/merge-gate.ts";
 import { notOwner } from "../replica/replica-rules.ts";
+import { receiptKeyOf } from "../replica/rival-writes.ts";
 import type { Store, WritePurpose } from "../../../storage/store.ts";
 import type { Decision, SharedBatches } from "../replica/shared-batch.ts";
 import type { LocalNode } from "./local-node.ts";
@@ -72,8 +73,12 @@ class Merge implements Decision {
   }
 
   #whenReady(): Promise<void> | undefined {
-    const { store } = this.#node;
-    const fetching = store.whenCached(this.#message.internalKey);
+    const { id, store } = this.#node;
+    const { internalKey, isConditional, side } = this.#message;
+    const fetching =
+      isConditional && side !== undefined
+        ? store.whenAllCached([internalKey, receiptKeyOf(side.key, id)])
+        : store.whenCached(internalKey);
     return fetching?.then(() => this.#whenAdmitted()) ?? this.#whenAdmitted();
   }
 

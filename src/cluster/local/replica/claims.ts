@@ -15,7 +15,7 @@
  *   can cancel each other, and the next retry then succeeds.
  * - A refused connection is no response. The log of the dead node may have the write.
  * - A node forgets a claim when it has the entry on disk, or ten minutes after that claimant's last claim. A refused
- *   write leaves its claim, so the table is bounded.
+ *   write leaves its claim, so the table is bounded. `missed-claims.ts` stands in for claims that are lost earlier.
  * - After a pause of nine minutes, a node refuses such writes from its clients for five seconds. A request may have
  *   waited in its socket until the entry of its retry expired.
  */
@@ -24,6 +24,7 @@ import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "./idempotency.ts";
+import { MissedClaims } from "./missed-claims.ts";
 
 /** A further write evicts the oldest rows. Only writes that are in flight, refused or cut short have one. */
 export const CLAIMED_WRITES_MAX = 32_768;
@@ -77,6 +78,7 @@ export class Claim {
 
 export class Claims {
   evictedCount = 0;
+  readonly missed: MissedClaims;
   readonly #clock: Clock;
   /** The oldest first. */
   readonly #rows = new Map<string, Row>();
@@ -84,6 +86,7 @@ export class Claims {
   #awakeFromMs = -Infinity;
 
   constructor(clock: Clock) {
+    this.missed = new MissedClaims(clock);
     this.#clock = clock;
     this.#sweptMs = clock.monoMs();
   }
@@ -155,7 +158,10 @@ export class Claims {
   }
 
   #evict(): void {
-    for (const name of this.#rows.keys().take(EVICTED_AT_ONCE)) this.#drop(name);
+    for (const [name, { claimants }] of this.#rows.entries().take(EVICTED_AT_ONCE)) {
+      for (const { node, untilMs } of claimants) this.missed.noteEvicted(node, untilMs);
+      this.#drop(name);
+    }
     this.evictedCount += EVICTED_AT_ONCE;
   }
 

@@ -7,7 +7,8 @@
  *           conflicts dropped varint | context token (string) | record after the write, with the written value left out
  *
  * The value is not stored a second time: a retry carries it, and the digest proves that it is the same. For a CRDT
- * update only the dot is kept, with 2 as the first byte, because the response to its retry is the current value.
+ * update only the dot is kept, with 2 as the first byte, because the response to its retry is the current value. One
+ * with a condition has the first form with a record without values, for `rival-writes.ts`.
  */
 import { ByteReader } from "../../../base/encoding/byte-reader.ts";
 import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
@@ -19,7 +20,7 @@ import { type Payload, writeMetadata } from "../../../causality/payload.ts";
 import { type Record, decodeRecord, encodeRecord } from "../../../causality/record.ts";
 import { IDEMPOTENCY_KEY_MARK } from "../../../causality/retention.ts";
 import { stateDigest } from "../../../kernels/kernels.ts";
-import type { WriteRequest } from "../../../quorum/operation.ts";
+import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
 
 export const IDEMPOTENCY_WINDOW_MS = 600_000;
 const VERSION = 1;
@@ -80,15 +81,19 @@ export function encodeRemembered(request: WriteRequest, remembered: RememberedWr
   const digest = bodyDigest(request);
   const writer = writerFor(512);
   const isChange = request.kind === "patch";
-  writer.u8(isChange ? DOT_ONLY : VERSION);
+  const isDotOnly = isChange && !dependsOnStored(request);
+  writer.u8(isDotOnly ? DOT_ONLY : VERSION);
   writer.u64(remembered.expiresAtMs);
   writer.raw(digest);
   writeActor(writer, actor);
   writer.varint(counter);
-  if (isChange) return writer.finish();
+  if (isDotOnly) return writer.finish();
   writer.varint(remembered.conflictDropped);
   writer.bytes(utf8(remembered.context));
-  encodeRecord(writer, withOwnValue(remembered.record, actor, counter, EMPTY_BYTES));
+  const record = isChange
+    ? remembered.record.map((entry) => ({ ...entry, values: [] }))
+    : withOwnValue(remembered.record, actor, counter, EMPTY_BYTES);
+  encodeRecord(writer, record);
   return writer.finish();
 }
 
@@ -102,10 +107,22 @@ export function recall(
   nowMs: number,
 ): RememberedWrite | undefined {
   const reader = new ByteReader(bytes);
+  reader.u8();
+  if (reader.u64() <= nowMs) return undefined;
+  if (!equalBytes(reader.raw(DIGEST_BYTES), bodyDigest(request))) throw otherBody();
+  const first = decodeRemembered(bytes);
+  return {
+    ...first,
+    record: withOwnValue(first.record, first.actor, first.counter, request.value),
+  };
+}
+
+/** The record lacks the written value. Throws `DecodeError` if the entry is malformed. */
+export function decodeRemembered(bytes: Uint8Array): RememberedWrite {
+  const reader = new ByteReader(bytes);
   const version = reader.u8();
   const expiresAtMs = reader.u64();
-  if (expiresAtMs <= nowMs) return undefined;
-  if (!equalBytes(reader.raw(DIGEST_BYTES), bodyDigest(request))) throw otherBody();
+  reader.raw(DIGEST_BYTES);
   const actor = readActor(reader);
   const counter = reader.varint();
   if (version === DOT_ONLY) {
@@ -114,8 +131,7 @@ export function recall(
   }
   const conflictDropped = reader.varint();
   const context = utf8Text(reader.view()) ?? "";
-  const stored = decodeRecord(reader.raw(reader.remaining));
-  const record = withOwnValue(stored, actor, counter, request.value);
+  const record = decodeRecord(reader.raw(reader.remaining));
   return { expiresAtMs, actor, counter, conflictDropped, context, record };
 }
 

@@ -9,7 +9,7 @@ export interface MergeOptions {
   readonly isFromPeer?: boolean;
   /** The encoding of the incoming record, if it is available. */
   readonly encoded?: Uint8Array;
-  /** Refuse, and write nothing, unless the incoming state covers the local one. */
+  /** Refuse, and write nothing, if the local state has a rival of the write (`rival-writes.ts`). */
   readonly isConditional?: boolean;
   readonly side?: SideEntry | undefined;
   /** The other replicas have verified the state. */

@@ -3,7 +3,7 @@
  * key lock.
  *
  *   record      put, or deleted when its tombstone is garbage-collected
- *   side        the record of an `Idempotency-Key`
+ *   side        the record of an `Idempotency-Key`, with the receipt of a conditional write
  *   hints       added by the caller
  *   bucket      its name, at its first record
  *   clock       its ceiling, when a tick has passed it
@@ -21,6 +21,7 @@ import type { Bucket, Buckets, KeyPlace } from "../buckets/bucket-properties.ts"
 import { ClockCeiling } from "./clock-ceiling.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import type { SideEntry } from "../../peers/peer-messages.ts";
+import type { StoredSide } from "./rival-writes.ts";
 import type { WriteStamps } from "./write-stamps.ts";
 import { expectFormatFor } from "../buckets/grouped-format.ts";
 
@@ -107,13 +108,14 @@ export class RecordWriter {
     place: KeyPlace,
     before: Uint8Array | undefined,
     after: Uint8Array,
-    side: SideEntry | undefined,
+    side: StoredSide | undefined,
     plan?: WritePlan,
   ): Promise<void> {
     const batch = new WriteBatch();
     if (plan?.before === undefined) this.put(batch, place, before, after);
     else this.list(batch, place.bucket);
     if (side !== undefined) batch.put(side.key, side.value);
+    if (side?.receipt !== undefined) batch.put(side.receipt.key, side.receipt.value);
     plan?.addTo?.(batch, after, side);
     return this.apply(batch, [place], plan !== undefined && plan.actor === undefined);
   }

@@ -78,6 +78,7 @@ import {
   notHealedYet,
 } from "./replica-rules.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
+import { type StoredSide, hasRival, wasAccepted, withReceipt } from "./rival-writes.ts";
 import type { SharedBatch } from "./shared-batch.ts";
 import { type WriteDecision, type WriteSetting, decideWrite } from "./write-decision.ts";
 
@@ -90,6 +91,8 @@ const SIBLINGS_WARN = 10;
 export interface MintPlan extends WritePlan {
   /** How long ago the quorum read before the write began. */
   readonly readAgeMs?: number;
+  /** The write has a condition, which the other replicas check too (`rival-writes.ts`). */
+  readonly isConditional?: boolean;
   /** The batch that the write shares with others. The plan then adds nothing to it. */
   readonly shared?: SharedBatch | undefined;
 }
@@ -312,11 +315,12 @@ export class Replica {
     const isOwned = request.kind === "patch" && stored !== undefined;
     const record = isOwned ? after : ownedRecord(after, request.value);
     const answer = this.answers.record(place, record, nowMs, conflictDropped);
-    let side: SideEntry | undefined;
+    let side: StoredSide | undefined;
     if (retryKey !== undefined) {
       const expiresAtMs = nowMs + IDEMPOTENCY_WINDOW_MS;
       const first = { expiresAtMs, actor, counter, conflictDropped, context, record };
       side = { key: retryKey, value: encodeRemembered(request, first) };
+      if (plan.isConditional === true) side = withReceipt(side, this.writer.views.view.self);
     }
     const encoded = this.encode(after);
     refuseOversized(encoded.length, side?.value.length ?? 0, siblingCount(after));
@@ -469,9 +473,12 @@ export class Replica {
   ): Promise<void> | undefined {
     const { stored, after } = this.join(place, incoming, options);
     if (after === undefined) return this.store.whenDurable(stored!.sequence); // an equal record is stored
+    let { side } = options;
+    if (side !== undefined && options.isConditional === true)
+      side = withReceipt(side, this.writer.views.view.self);
     return (
-      shared?.add(place, stored?.value, after, options.side, false) ??
-      this.writer.write(place, stored?.value, after, options.side)
+      shared?.add(place, stored?.value, after, side, false) ??
+      this.writer.write(place, stored?.value, after, side)
     );
   }
 
@@ -497,6 +504,8 @@ export class Replica {
     // In the common case the incoming bytes replace the stored ones. No stored state makes a harmless state suspect.
     const isNewer =
       stored !== undefined && encoded !== undefined && supersedes(encoded, stored.value);
+    if (options.isConditional === true && stored !== undefined && !isNewer)
+      this.expectNoRival(stored, incoming, side);
     if (!isNewer || this.gate?.isSuspect(place.partition, NO_STATE, incoming) === true)
       return (
         this.joinAbridged(place, stored, incoming, options) ??
@@ -505,6 +514,12 @@ export class Replica {
     this.counters.merged++;
     refuseOversized(encoded.length, side?.value.length ?? 0, 1);
     return { stored, after: encoded };
+  }
+
+  private expectNoRival(stored: StoreRead, incoming: Record, side: SideEntry | undefined): void {
+    if (!hasRival(decodeStored(stored.value, decodeAbridged), incoming, side)) return;
+    if (side === undefined || !wasAccepted(this.store, side, this.writer.views.view.self))
+      throw notAsExpected();
   }
 
   /** Takes the bytes of an updated set as they are, if the stored state adds nothing to them. */
@@ -544,7 +559,6 @@ export class Replica {
     const bytes = (isIncoming ? options.encoded : undefined) ?? this.encode(after);
     if (stored !== undefined && options.side === undefined && equalBytes(bytes, stored.value))
       return { stored, after: undefined };
-    if (options.isConditional === true && !knowsAll(incoming, before)) throw notAsExpected();
     const conflictDropped = valueCount(joined) - valueCount(after);
     this.counters.conflictsDropped += conflictDropped;
     if (options.tally !== undefined) options.tally.conflictDropped += conflictDropped;

@@ -13,8 +13,8 @@ import { HutchError } from "../../../base/errors.ts";
 import type { Stages } from "../../../base/concurrency/stages.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
-import type { SideEntry } from "../../peers/peer-messages.ts";
 import type { RecordWriter } from "./record-writer.ts";
+import type { StoredSide } from "./rival-writes.ts";
 
 /** A batch is applied when it has reached one of these, and the next one is opened. */
 export const SHARED_RECORDS_MAX = 64;
@@ -110,12 +110,13 @@ export class SharedBatch {
     place: KeyPlace,
     before: Uint8Array | undefined,
     after: Uint8Array,
-    side: SideEntry | undefined,
+    side: StoredSide | undefined,
     hasOwnDot: boolean,
   ): Promise<void> {
     // The side entry comes first, because one from a peer may be invalid.
     if (side !== undefined) this.#batch.put(side.key, side.value);
     this.#writer.put(this.#batch, place, before, after);
+    if (side?.receipt !== undefined) this.#batch.put(side.receipt.key, side.receipt.value);
     this.#places.push(place);
     this.#bytes += after.length + (side?.value.length ?? 0);
     this.#hasOwnDot ||= hasOwnDot;

@@ -17,6 +17,8 @@ import { encodeState } from "../../../../src/cluster/local/replica/join-states.t
 import type { MergeOptions } from "../../../../src/cluster/local/replica/merge-gate.ts";
 import { MERGING_FORMAT } from "../../../../src/cluster/local/replica/merging-format.ts";
 import { makeLocalNode } from "../../../harness/parts/local-node.ts";
+import { encodeRemembered } from "../../../../src/cluster/local/replica/idempotency.ts";
+import { PUT } from "../../../harness/parts/one-node.ts";
 import {
   arbitraryActor,
   arbitraryPayload,
@@ -42,7 +44,7 @@ const situation = fc.record({
   incoming: state,
   conflicts: fc.constantFrom("siblings" as const, "lww" as const),
   isConditional: fc.boolean(),
-  side: fc.constantFrom(undefined, { key: utf8("side"), value: utf8("entry") }),
+  hasSide: fc.boolean(),
   isSuspect: seldom,
   isVerified: seldom,
   isLost: seldom,
@@ -51,9 +53,18 @@ type Situation = typeof situation extends fc.Arbitrary<infer Drawn> ? Drawn : ne
 
 const node = makeLocalNode({ config: { driftMaxMs: Infinity } });
 
+/** The idempotency entry of a conditional PATCH by the first actor of the record. */
+function sideOf(record: Record): MergeOptions["side"] {
+  if (record.length === 0) return undefined;
+  const { actor, counterMax: counter } = record[0]!;
+  const write = { expiresAtMs: 1, actor, counter, conflictDropped: 0, context: "", record };
+  const request = { ...PUT, kind: "patch", condition: { kind: "if-match", etags: "*" } } as const;
+  return { key: utf8("side"), value: encodeRemembered(request, write) };
+}
+
 /** The result of a join, and all its effects. */
 function joined(
-  { stored, incoming, conflicts, isSuspect, isLost, ...options }: Situation,
+  { stored, incoming, conflicts, isSuspect, isLost, hasSide, ...options }: Situation,
   more: MergeOptions,
 ) {
   const { store } = node;
@@ -70,7 +81,8 @@ function joined(
   replica.clock.last = replica.counters.merged = replica.counters.conflictsDropped = 0;
   try {
     const decode = more.encoded === undefined ? decodeRecord : decodeAbridged;
-    const { after } = replica.join(place, decode(incoming), { ...options, ...more });
+    const side = hasSide ? sideOf(decodeRecord(incoming)) : undefined;
+    const { after } = replica.join(place, decode(incoming), { ...options, side, ...more });
     return { after: after?.toHex(), hlc: replica.clock.last, ...replica.counters };
   } catch (thrown) {
     if (thrown instanceof HutchError) return thrown.code;
