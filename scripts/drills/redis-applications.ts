@@ -1,7 +1,7 @@
 /**
  * Runs real Redis applications against three nodes: bun scripts/drills/redis-applications.ts [NAME ...]
  *
- * All programs run on a cluster with ordinary buckets, and then on a new one with strong buckets.
+ * All programs run on a new cluster for each of `SET_UPS`, and get its `redis-multi-key` in `MULTI_KEY`.
  * Each program of `redis-applications/` gets the addresses of two different nodes in `REDIS_URL` and `OTHER_REDIS_URL`,
  * prints what it has checked, and fails where a check does. The table of docs/from-redis.md comes from these runs.
  *
@@ -16,11 +16,20 @@ import { untilAllUp } from "../../test/harness/cluster-eyes.ts";
 const FOLDER = join(import.meta.dir, "redis-applications");
 const PROGRAM_MS_MAX = 120_000;
 const PYTHON = process.env["PYTHON"] ?? "python3";
-const KINDS = ["ordinary", "strong"] as const;
+/** Buckets without `properties` have no chosen kind. */
+const SET_UPS: readonly SetUp[] = [
+  { name: "default settings", multiKey: "refuse" },
+  { name: "ordinary buckets", multiKey: "refuse", properties: { strong: false } },
+  { name: "strong buckets and split", multiKey: "split", properties: { strong: true } },
+];
 /** Databases 0 to 2. The nodes get no others, so no program can reach a bucket of the wrong kind. */
 const BUCKETS = ["app", "app.db1", "app.db2"];
 
-type Kind = (typeof KINDS)[number];
+interface SetUp {
+  readonly name: string;
+  readonly multiKey: "refuse" | "split";
+  readonly properties?: object;
+}
 
 const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   "redis-cli": ["bash", "redis-cli.sh"],
@@ -56,41 +65,56 @@ async function succeeds(command: readonly string[], variables: object = {}): Pro
 }
 
 /** Returns the names of the programs that failed. */
-async function runPrograms(kind: Kind, ports: readonly number[]): Promise<string[]> {
+async function runPrograms(setUp: SetUp, ports: readonly number[]): Promise<string[]> {
   const [REDIS_URL, OTHER_REDIS_URL] = ports.map((port) => `redis://127.0.0.1:${port}`);
   const failed: string[] = [];
   for (const name of names) {
-    console.log(`\n=== ${name}, on ${kind} buckets`);
-    if (!(await succeeds(PROGRAMS[name]!, { REDIS_URL, OTHER_REDIS_URL })))
-      failed.push(`${name} (${kind})`);
+    console.log(`\n=== ${name}, with ${setUp.name}`);
+    if (
+      !(await succeeds(PROGRAMS[name]!, { REDIS_URL, OTHER_REDIS_URL, MULTI_KEY: setUp.multiKey }))
+    )
+      failed.push(`${name} (${setUp.name})`);
   }
   return failed;
 }
 
-async function makeStrong(cluster: ClusterProcess, bucket: string): Promise<void> {
+async function chooseKind(
+  cluster: ClusterProcess,
+  bucket: string,
+  properties: object,
+): Promise<void> {
   const response = await fetch(`${cluster.url(0)}/v1/buckets/${bucket}`, {
     method: "PUT",
     headers: { "Content-Type": "application/json" },
-    body: JSON.stringify({ strong: true }),
+    body: JSON.stringify(properties),
   });
-  if (!response.ok) throw new Error(`Cannot make "${bucket}" strong: ${await response.text()}`);
+  if (!response.ok) throw new Error(`Cannot set up "${bucket}": ${await response.text()}`);
 }
 
 if (!(await succeeds([process.execPath, "install", "--frozen-lockfile", "--ignore-scripts"])))
   process.exit(1);
 
 const failures: string[] = [];
-for (const kind of KINDS) {
+for (const setUp of SET_UPS) {
+  const { multiKey, properties } = setUp;
   const ports = [freePort(), freePort(), freePort()];
-  const args = ["--preset", "lan", "--redis-buckets", BUCKETS.join(",")];
+  const args = [
+    "--preset",
+    "lan",
+    "--redis-buckets",
+    BUCKETS.join(","),
+    "--redis-multi-key",
+    multiKey,
+  ];
   const argsOf = (at: number): string[] => ["--redis-port", `${ports[at]}`];
   const run = async (cluster: ClusterProcess): Promise<void> => {
     await untilAllUp(cluster);
-    if (kind === "strong") for (const bucket of BUCKETS) await makeStrong(cluster, bucket);
-    failures.push(...(await runPrograms(kind, ports)));
+    if (properties !== undefined)
+      for (const bucket of BUCKETS) await chooseKind(cluster, bucket, properties);
+    failures.push(...(await runPrograms(setUp, ports)));
   };
   await withCluster(ports.length, run, { args, argsOf });
 }
-const passedCount = KINDS.length * names.length - failures.length;
+const passedCount = SET_UPS.length * names.length - failures.length;
 console.log(`\n${passedCount} passed, ${failures.length} failed`, ...failures);
 process.exitCode = failures.length === 0 ? 0 : 1;

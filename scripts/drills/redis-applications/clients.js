@@ -31,8 +31,17 @@ for (const RESP of [2, 3])
 await check("node-redis: watch of two keys is refused, and nothing is written", async () => {
   const client = await createClient({ url: URLS[0] }).connect();
   await client.watch(["from", "to"]);
-  await assert.rejects(client.multi().decr("from").incr("to").exec(), /watch/i);
+  await assert.rejects(client.multi().decr("from").exec(), /watch/i);
   assert.equal(await client.exists(["from", "to"]), 0);
+});
+
+await check("node-redis and ioredis: multi on two keys needs split", async () => {
+  for (const client of [await createClient({ url: URLS[0] }).connect(), new Redis(URLS[1])]) {
+    const isSplit = process.env.MULTI_KEY === "split";
+    const transfer = client.multi().decr("payer").incr("payee").exec();
+    await (isSplit ? transfer : assert.rejects(transfer, /CROSSSLOT/));
+    assert.equal(await client.del(["payer", "payee"]), isSplit ? 2 : 0);
+  }
 });
 
 await check("ioredis: /1 is a database of its own, also for FLUSHDB", async () => {

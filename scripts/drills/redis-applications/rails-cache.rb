@@ -19,7 +19,8 @@ puts "Active Support #{ActiveSupport.version}, redis-rb #{Redis::VERSION}"
 check "fetch", %w[first second].map { |value| cache.fetch("page", expires_in: 1.minute) { value } }, %w[first first]
 check "unless_exist", cache.write("page", "third", unless_exist: true), false
 check "increment", Array.new(2) { cache.increment("hits", 1, expires_in: 1.minute) }, [1, 2]
-cache.write_multi({ "view/a" => 1, "view/b" => 2 })
+cache.write_multi({ "view/a" => 1, "view/b" => 0 })
+cache.write_multi({ "view/a" => 1, "view/b" => 2 }, expires_in: 1.minute)
 check "write_multi and read_multi", cache.read_multi("view/a", "view/b", "view/c"), { "view/a" => 1, "view/b" => 2 }
 cache.delete_matched("view/*")
 check "delete_matched", [cache.read("view/a"), cache.read("page")], [nil, "first"]

@@ -28,6 +28,19 @@ def pipeline_loses_no_item(first, second):
     assert [int(item) for item in taken] == list(range(300)), taken
 
 
+def pipeline_on_two_keys_needs_split_or_no_transaction(first, second):
+    def add_record(pipe):
+        return pipe.hset("py:record", "name", "Ann").rpush("py:index", "py:record").execute()
+
+    assert add_record(first.pipeline(transaction=False)) == [1, 1]
+    assert second.delete("py:record", "py:index") == 2
+    try:
+        add_record(first.pipeline())
+    except redis.ResponseError as error:
+        assert "redis-multi-key" in str(error), error
+    assert second.delete("py:record", "py:index") == (2 if os.environ["MULTI_KEY"] == "split" else 0)
+
+
 def transaction_counts_exactly(first, second):
     def increment(pipe):
         count = int(pipe.get("py:count") or 0)
@@ -69,6 +82,12 @@ def pubsub_crosses_nodes(first, second):
 print("redis-py", redis.__version__)
 for protocol in [2, 3]:
     clients = [redis.Redis.from_url(url, protocol=protocol) for url in URLS]
-    for check in [pipeline_loses_no_item, transaction_counts_exactly, lock_excludes_others, pubsub_crosses_nodes]:
+    for check in [
+        pipeline_loses_no_item,
+        pipeline_on_two_keys_needs_split_or_no_transaction,
+        transaction_counts_exactly,
+        lock_excludes_others,
+        pubsub_crosses_nodes,
+    ]:
         check(*clients)
         print(f"ok      RESP{protocol}: {check.__name__.replace('_', ' ')}")
