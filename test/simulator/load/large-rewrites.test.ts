@@ -29,7 +29,8 @@ let shared: SimCluster | undefined;
 
 /** The tests share the cluster and the strings, because making them costs as much as a test. */
 function withValues(fill?: (cluster: SimCluster) => void): SimCluster {
-  const cluster = shared ?? new SimCluster("rewrites", { nodes: 3 }).form();
+  const cluster =
+    shared ?? new SimCluster("rewrites", { nodes: 3, flags: { redisMultiKey: "split" } }).form();
   cluster.world.network.disturb({ bytesPerSecond: 0 });
   if (shared === undefined) setEach(cluster, "app", keysOf("k"));
   fill?.(cluster);
