@@ -9,7 +9,9 @@ const connection = new Redis(URLS[0], { maxRetriesPerRequest: null });
 
 function isExplained(error) {
   console.log(`        ${error.message}`);
-  return /writes several keys|may write one of them|there are no streams/.test(error.message);
+  return /one key at a time|writes several keys|may write one of them|there are no streams/.test(
+    error.message,
+  );
 }
 
 await check("BullMQ: adding a job is refused with the reason", async () => {
