@@ -176,7 +176,9 @@ const NOTES: Readonly<Record<string, string>> = {
   "GET /v1/kv/{bucket}":
     "A listing reads a quorum of each partition, whatever the level. `complete` says that no page follows. `partial` says that some partitions had no quorum, so keys may be missing or stale. `X-Ignored` then names a level above `ONE`, unless a stream has already begun.",
   "POST /v1/batch": `After a timeout or a failed operation, repeat the whole batch unchanged, under the same \`Idempotency-Key\`. Writes are recognised by their position, so a batch of only the failed ones can apply them twice. ${EXPIRY_NOTE} A patch does not take it.`,
-  "POST /v1/import/{bucket}": `${EXPIRY_NOTE} A patch or an exported record does not take it. Exported records are stored at a quorum, and \`X-Ignored\` names a level that asks for more.`,
+  "POST /v1/import/{bucket}": `${EXPIRY_NOTE} A patch or an exported record does not take it. Exported records are stored at a quorum, and \`X-Ignored\` names a level that asks for more.
+
+After a lost response, repeat the import under the same \`Idempotency-Key\` within ten minutes, and its increments count once. Writes are recognised by their line, so keep each record on its line. A cache ignores the key, and \`X-Ignored\` names it.`,
 };
 
 function callText({ name, operation }: Call, told: Map<string, string>): string {

@@ -2810,7 +2810,8 @@ class Bucket {
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
-    const request = { method: "PATCH", path: keyPath(this.name, key), headers, body };
+    const [path, hasNewKey] = [keyPath(this.name, key), !options.idempotencyKey];
+    const request = { method: "PATCH", path, headers, body, hasNewKey };
     const send = async (turn) => {
       const chain = this.#contexts.chainOf(key);
       await this.#calls.reached(turn, options);
@@ -2929,7 +2930,8 @@ class Bucket {
           method: "POST",
           path: "/v1/batch",
           headers,
-          body: bodyOf(isTyped)
+          body: bodyOf(isTyped),
+          hasNewKey: isWrite && !options.idempotencyKey
         };
         return calls.any(request, isWrite, options, readJson, turn);
       };

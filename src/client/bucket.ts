@@ -399,7 +399,8 @@ export class Bucket<Value, Input = Value> {
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
-    const request = { method: "PATCH", path: keyPath(this.name, key), headers, body } as const;
+    const [path, hasNewKey] = [keyPath(this.name, key), !options.idempotencyKey];
+    const request = { method: "PATCH", path, headers, body, hasNewKey } as const;
     const send = async (turn: Turn): Promise<RawEntry> => {
       const chain = this.#contexts.chainOf(key);
       await this.#calls.reached(turn, options);
@@ -587,6 +588,7 @@ export class Bucket<Value, Input = Value> {
           path: "/v1/batch",
           headers,
           body: bodyOf(isTyped),
+          hasNewKey: isWrite && !options.idempotencyKey,
         } as const;
         return calls.any(request, isWrite, options, readJson, turn);
       };

@@ -102,6 +102,9 @@ export interface ImportAnswer {
   }[];
 }
 
+/** It also matches some plain values. */
+const PATCH = /\bpatch\b/;
+
 export class Client {
   readonly #calls: Calls;
 
@@ -216,7 +219,7 @@ export class Client {
    * Sends lines of NDJSON. `merge` takes only exported lines, `write` only lines with `key` and
    * `value`.
    *
-   * Throws if lines failed with a transient error. Sending all of them again is idempotent, except for increments.
+   * Throws if lines failed with a transient error. Sending all of them again is idempotent, unless one is a patch.
    */
   async importLines(
     bucket: string,
@@ -227,17 +230,20 @@ export class Client {
     const passing = answer.errors.find(({ code }) => isPassing(code));
     if (passing === undefined) return answer;
     throw new HutchError(passing.code as ErrorCode, `line ${passing.line}: ${passing.detail}`, {
-      retry: "safe",
+      retry: PATCH.test(lines) ? "no" : "safe",
     });
   }
 
   /** As `importLines`, but transient errors of lines are in the response too. */
   async importOnce(bucket: string, lines: string, mode?: "merge" | "write"): Promise<ImportAnswer> {
+    // The request may go on to another address. Plain values need no key for that, which costs a record for each.
+    const idempotencyKey = PATCH.test(lines) ? this.#calls.idempotencyKey() : undefined;
     const request = {
       method: "POST",
       path: bucketPath("import", bucket),
       query: { mode },
-      headers: { "Content-Type": "application/x-ndjson" },
+      headers: { "Content-Type": "application/x-ndjson", "Idempotency-Key": idempotencyKey },
+      hasNewKey: idempotencyKey !== undefined,
       body: lines,
     } as const;
     return (await this.exchange(request, readJson)) as ImportAnswer;
@@ -309,7 +315,7 @@ export class Client {
       method,
       path: keyPath(bucket, key),
       headers,
-      hasNewKey: method !== "PATCH" && !options.idempotencyKey,
+      hasNewKey: !options.idempotencyKey,
     };
   }
 }

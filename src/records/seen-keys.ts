@@ -28,9 +28,7 @@ export class SeenKeys {
 
   /** @returns false where the key was added before */
   add(key: string): boolean {
-    const digest = hasher.init().update(key).digest("binary");
-    const hash = new DataView(digest.buffer, digest.byteOffset);
-    const [first, second] = [hash.getUint32(0), hash.getUint32(4) || 1];
+    const [first, second] = wordsOf(key);
     if (this.#isFull && this.#words.byteLength < this.#bytesMax) this.#grow();
     const at = this.#slotOf(first, second);
     if (this.#words[at + 1] !== 0) return false;
@@ -40,6 +38,10 @@ export class SeenKeys {
       this.#count++;
     }
     return true;
+  }
+
+  has(key: string): boolean {
+    return this.#count > 0 && this.#words[this.#slotOf(...wordsOf(key)) + 1] !== 0;
   }
 
   get #isFull(): boolean {
@@ -68,4 +70,10 @@ export class SeenKeys {
       if (old[at + 1] !== 0)
         this.#put(this.#slotOf(old[at]!, old[at + 1]!), old[at]!, old[at + 1]!);
   }
+}
+
+function wordsOf(key: string): [first: number, second: number] {
+  const digest = hasher.init().update(key).digest("binary");
+  const hash = new DataView(digest.buffer, digest.byteOffset);
+  return [hash.getUint32(0), hash.getUint32(4) || 1];
 }

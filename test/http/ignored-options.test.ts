@@ -208,7 +208,7 @@ describe("an option with one obvious meaning", () => {
   });
 
   test("an export has only the keys with its `prefix`, in each kind of bucket", () => {
-    const cluster = formed("prefix", { flags: { gcDelay: "1h" } });
+    const cluster = formed("prefix", { flags: { gcDelayMs: "1h" } });
     const put = (path: string, body: string) => {
       const { status, text } = cluster.request(0, path, { method: "PUT", body: Buffer.from(body) });
       expect(status, text).toBeLessThan(300);
@@ -224,6 +224,29 @@ describe("an option with one obvious meaning", () => {
       expect(exported("prefix=bob/&after=bob/1&whole=1")).toEqual(["bob/2"]);
       expect(exported("prefix=bob/&after=c")).toEqual([]);
       expect(exported("prefix=")).toHaveLength(5);
+    }
+  });
+
+  test("an import that is repeated under its `Idempotency-Key` counts once, through any node", () => {
+    const cluster = formed("repeat", { flags: { gcDelayMs: "1h" } });
+    const ask = (node: number, method: string, path: string, body: string, headers = {}) =>
+      cluster.request(node, path, { method, body: Buffer.from(body), headers });
+    const hit = (key: string) => JSON.stringify({ key, patch: { increment: 1 } });
+    for (const [bucket, kind] of Object.entries({ plain: {}, strong: { strong: true } })) {
+      expect(ask(0, "PUT", `/v1/buckets/${bucket}`, JSON.stringify(kind)).status).toBe(200);
+      ask(0, "PATCH", `/v1/kv/${bucket}/saved`, '{"increment":10}');
+      const saved = cluster.request(0, `/v1/export/${bucket}`).text;
+      const body = `[${hit("a")},${hit("a")}]\n${hit("a")}\n${saved}${hit("saved")}\n`;
+      for (const node of [0, 1, 2]) {
+        const headers = { "Idempotency-Key": "once", "X-Attempt": node === 0 ? "first" : "again" };
+        const answer = ask(node, "POST", `/v1/import/${bucket}?mode=write`, body, headers);
+        expect([JSON.parse(answer.text).imported, answer.headers.get("X-Ignored")]).toEqual([
+          5,
+          null,
+        ]);
+        const countOf = (key: string) => cluster.request(0, `/v1/kv/${bucket}/${key}`).text;
+        expect([bucket, node, countOf("a"), countOf("saved")]).toEqual([bucket, node, "3", "11"]);
+      }
     }
   });
 

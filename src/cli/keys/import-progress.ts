@@ -15,6 +15,7 @@ import { TypingMistake, note } from "../console/terminal.ts";
 import { Bookmark, subjectIn } from "../transfer/bookmark.ts";
 import { type Witness, Witnesses } from "../transfer/witnesses.ts";
 import type { ImportSource } from "./import-source.ts";
+import type { UnsettledPage } from "./increment-sender.ts";
 import { EarlierRows } from "./older-checkpoint.ts";
 
 /**
@@ -37,6 +38,8 @@ export interface Place {
   readonly hasIncrements?: boolean;
   /** Later records that must not be sent again, from a page with increments that ended halfway. */
   readonly done?: readonly number[];
+  /** The page that begins here was sent, and its outcome is unknown. */
+  readonly unsettled?: UnsettledPage | undefined;
 }
 
 export async function bookmarkOf(

@@ -6,13 +6,11 @@
  * Then, after each page that the node has acknowledged, FILE.hutch-progress says
  * which record comes next (`import-progress.ts`).
  * A page whose response was lost is sent again; importing a record is
- * idempotent, unless it increments a counter.
+ * idempotent, and `increment-sender.ts` makes an increment so.
  */
 import { utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import { readJson } from "../../client/wire/readings.ts";
-import { bucketPath } from "../../client/wire/wire.ts";
 import { QUOTINGS } from "../../records/cells.ts";
 import { isStillEscaped } from "../../records/escaped-rows.ts";
 import { decodedKey, failedKey } from "../../records/failed-key.ts";
@@ -35,8 +33,10 @@ import { Witnesses } from "../transfer/witnesses.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { sourceAt } from "./import-path.ts";
 import { type Place, bookmarkOf, isBefore, placeOf } from "./import-progress.ts";
+import { importRequest, readPageAnswer } from "./import-request.ts";
 import { INCREMENT, keyBytesIn } from "./import-rows.ts";
 import type { ImportSource } from "./import-source.ts";
+import { IncrementSender } from "./increment-sender.ts";
 import { ImportWarnings } from "../../records/import-warnings.ts";
 
 /** The usual start of a record, which gives its key without parsing. */
@@ -208,6 +208,9 @@ class ImportSink implements Sink<ImportLine> {
   readonly #source: ImportSource;
   readonly #bookmark: Bookmark;
   readonly #witnesses: Witnesses;
+  readonly #increments: IncrementSender;
+  /** The last position that was saved, without an unsettled page. */
+  #place: Place;
   #hasIncrements: boolean;
   #done: readonly number[];
   /** Failures of an earlier run, and those that a node has only counted. */
@@ -228,6 +231,8 @@ class ImportSink implements Sink<ImportLine> {
     this.#source = source;
     this.#bookmark = bookmark;
     this.#witnesses = new Witnesses(client, bucket, from.witnesses);
+    this.#increments = new IncrementSender(bucket, mode, from.unsettled);
+    this.#place = { ...from, witnesses: this.#witnesses.all, unsettled: undefined };
     this.#hasIncrements = from.hasIncrements === true;
     this.#done = from.done ?? [];
     this.#unnamedCount = from.failed ?? 0;
@@ -250,18 +255,15 @@ class ImportSink implements Sink<ImportLine> {
   }
 
   async post(client: Client, lines: readonly ImportLine[]): Promise<PageAnswer> {
-    this.#hasIncrements ||= lines.some(({ isIncrement }) => isIncrement);
-    const request = {
-      method: "POST",
-      path: bucketPath("import", this.#bucket),
-      query: { mode: this.#mode, counts: 1 },
-      headers: { "Content-Type": "application/x-ndjson" },
-      body: `${lines.map(({ row }) => row.json).join("\n")}\n`,
-    } as const;
-    return client.exchange(request, async (response) => ({
-      ...((await readJson(response)) as PageAnswer), // by the OpenAPI document
-      dropped: Number(response.headers.get("X-Conflict-Dropped") ?? 0),
-    }));
+    if (!lines.some(({ isIncrement }) => isIncrement)) {
+      const texts = lines.map(({ row }) => row.json);
+      return client.exchange(importRequest(this.#bucket, this.#mode, texts), readPageAnswer);
+    }
+    this.#hasIncrements = true;
+    return this.#increments.post(client, lines, (unsettled) => {
+      if (this.#bookmark.isKept)
+        this.#bookmark.save({ ...this.#place, hasIncrements: true, unsettled } satisfies Place);
+    });
   }
 
   nameOf({ row }: ImportLine): string {
@@ -280,8 +282,20 @@ class ImportSink implements Sink<ImportLine> {
     this.leftOut.expired += expiredCount;
     this.hasEscapes ||= lines.some((line) => !line.isForAnyNode && isStillEscaped(line.row));
     this.hasConsulRecords ||= lines.some((line) => !line.isForAnyNode && isConsulRecord(line.row));
-    // Such a page is in flight alone, so all earlier ones are done.
-    if (page.hasIncrement && open.length > 0 && open.length < lines.length) this.#saveWithin(page);
+    if (open.length === 0) this.#increments.settle();
+    if (page.hasIncrement && this.#bookmark.isKept) this.#saveIncrements(page);
+  }
+
+  /** Such a page is in flight alone, so all earlier ones are done. The source may fail before the next checkpoint. */
+  #saveIncrements(page: Page<ImportLine>): void {
+    const { lines, open } = page;
+    const { record, row } = lines.at(-1)!;
+    if (open.length === 0) return this.#save(record + 1, row.line + 1);
+    if (open.length < lines.length) return this.#saveWithin(page);
+    if (this.#increments.unsettled !== undefined) return;
+    // The page was refused as a whole.
+    if (this.#place.record === undefined && this.#place.line === 1) this.#bookmark.remove();
+    else this.#bookmark.save(this.#place);
   }
 
   /** It ends the line of a failure, whose start is what scripts read. The name of a file is its key already. */
@@ -298,16 +312,16 @@ class ImportSink implements Sink<ImportLine> {
   #saveWithin({ lines, open }: Page<ImportLine>): void {
     const done = new Set(lines).difference(new Set(open));
     this.#done = [...this.#done, ...Array.from(done, ({ record }) => record)];
-    this.#save(lines[0]!);
+    this.#save(lines[0]!.record, lines[0]!.row.line);
   }
 
   async checkpoint(next: ImportLine, done: Page<ImportLine>): Promise<void> {
     if (this.#bookmark.isKept) await this.#witnesses.sample(() => done.taken, keyBytesOf);
-    this.#save(next);
+    this.#save(next.record, next.row.line);
     this.#progress.counted(this.#source.share, next.row.line, "lines");
   }
 
-  #save({ record, row: { line } }: ImportLine): void {
+  #save(record: number, line: number): void {
     this.#done = this.#done.filter((later) => later >= record);
     const { failed, leftOut } = this;
     const { counts } = this.#report;
@@ -317,7 +331,8 @@ class ImportSink implements Sink<ImportLine> {
       done: this.#done,
       dropped: this.#droppedCount,
     };
-    this.#bookmark.save({ record, line, failed, leftOut, counts, ...moved } satisfies Place);
+    this.#place = structuredClone({ record, line, failed, leftOut, counts, ...moved });
+    this.#bookmark.save({ ...this.#place, unsettled: this.#increments.unsettled } satisfies Place);
   }
 
   /** An imported record may have changed nothing, so any other outcome than `restored` is shown. */

@@ -72,10 +72,9 @@ export class Page<Item extends Line> {
     if (node !== nodes.given)
       await this.#attempt(route, node, () => true).catch(() => nodes.drop(node));
     const isOpen = (code: string): boolean => isPassing(code) || route.fatal.includes(code);
-    const next = `trying again${this.hasIncrement ? " (a lost response repeats increments)" : ""}`;
     await withRetries(
       () => this.#attempt(route, nodes.given, isOpen),
-      next,
+      "trying again",
       route.shouldRetry,
     ).catch((error: unknown) => (this.error = error));
   }

@@ -7,7 +7,7 @@
  *
  * - Pages finish in the order of the source, so a bookmark never passes a line that is still in flight.
  * - Two pages that share a key are never in flight together, so the records of a key keep their order.
- * - A page with an increment is in flight alone, so an interruption repeats the increments of at most one page.
+ * - A page with an increment is in flight alone, so an interruption leaves at most one such page unsettled.
  */
 import { notesDrained } from "../console/terminal.ts";
 import type { Coordinators } from "./coordinators.ts";

@@ -226,6 +226,7 @@ function operationOf(
         ? NO_CONDITION
         : ({ kind: "if-match", etags: parseEtags(input.ifMatch, false) } as const),
     idempotencyKey,
+    isFirstAttempt: idempotencyKey !== "" && exchange.head.isFirstAttempt,
     session: sessionOf(exchange),
   };
   // Whatever the options of the batch ask of this bucket is refused now, before anything is written.

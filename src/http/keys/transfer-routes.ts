@@ -14,7 +14,7 @@
 import { z } from "zod";
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES, base64url } from "../../base/bytes.ts";
-import { HutchError, type RestCode, messageOf } from "../../base/errors.ts";
+import { HutchError, type RestCode, messageOf, retryOf } from "../../base/errors.ts";
 import { type RestoreCounts, noCounts } from "../../administration/restore.ts";
 import { NO_METADATA } from "../../causality/payload.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
@@ -53,6 +53,7 @@ import {
   checkOptions,
   consistencyOf,
   defaultExpiryOf,
+  idempotencyKeyOf,
   ignoreExpiry,
   timeoutOf,
 } from "../exchange/headers.ts";
@@ -62,6 +63,7 @@ import { JSON_DEPTH_MAX, type JsonBounds, parseJsonSteps } from "../text/json-te
 import { expectStorable } from "../request/limits.ts";
 import { changeOf } from "./change-body.ts";
 import { readExportedLine } from "./exported-line.ts";
+import { ImportIdempotency } from "./import-idempotency.ts";
 import { KeyLanes, PAGED_LINE_LENGTH_MAX } from "./key-lanes.ts";
 import { bucketOf, checkKey } from "../exchange/key-path.ts";
 import { refuseNewKey } from "./new-key.ts";
@@ -208,7 +210,7 @@ export async function importBucket(exchange: Exchange): Promise<Response> {
 interface ImportStep {
   readonly key: Uint8Array;
   /** Returns how many concurrent values were dropped for it. */
-  readonly run: () => Promise<number>;
+  readonly run: (attempt: number) => Promise<number>;
   readonly isIdempotent: boolean;
   readonly isExported?: true;
 }
@@ -219,6 +221,8 @@ class Import {
   failed = 0;
   /** Concurrent values that the bucket has dropped. They are reported in a header. */
   dropped = 0;
+  /** It has begun a CRDT update, which a repeat may apply again. */
+  hasChanges = false;
   /** The first `importErrorsMax`. */
   readonly errors: ImportError[] = [];
   /** Only on request, because an outcome costs a read. */
@@ -236,6 +240,7 @@ class Import {
   readonly #timeoutMs: number;
   /** For values without one of their own. */
   readonly #expiry: Expiry;
+  readonly #idempotency: ImportIdempotency;
   #hasExported = false;
 
   constructor(exchange: Exchange, bucket: string) {
@@ -248,6 +253,9 @@ class Import {
     this.#consistency = consistencyOf(exchange, bucket);
     this.#timeoutMs = timeoutOf(exchange, WRITE_TIMEOUT_MS);
     this.#expiry = defaultExpiryOf(exchange);
+    const isRecognised = kindOf(this.#properties).isDurable;
+    if (!isRecognised) ignoreIfGiven(exchange, "idempotency-key", "idempotency-key");
+    this.#idempotency = new ImportIdempotency(isRecognised ? idempotencyKeyOf(exchange) : "");
   }
 
   async run(): Promise<void> {
@@ -306,7 +314,7 @@ class Import {
   async #withRetries({ run, isIdempotent }: ImportStep): Promise<number> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await run();
+        return await run(attempt);
       } catch (thrown) {
         if (!isIdempotent || restCodeOf(thrown) !== "write-indeterminate") throw thrown;
         if (this.#exchange.signal.aborted) throw thrown;
@@ -321,6 +329,7 @@ class Import {
   async #decoded(row: Row): Promise<ImportStep | undefined> {
     const { json, refusal } = row;
     let members: Members | undefined;
+    this.#idempotency.begin(row);
     try {
       if (refusal !== undefined) throw refusal;
       const exported = readExportedLine(json);
@@ -347,6 +356,7 @@ class Import {
       throw new HutchError("bad-request", "Cannot write an exported record; send only values");
     if (!this.#hasExported) this.#nameUnmetOptions();
     this.#hasExported = true;
+    if (this.#mode === "write") this.#idempotency.noteOverwrite(exported.key);
     return {
       key: exported.key,
       run: () => run(this.#bucket, exported, this.counts),
@@ -381,9 +391,11 @@ class Import {
       );
     const value = isChange ? changeOf(members.patch!) : bytesOf(members, "value", "bad-request");
     expectStorable(value, this.#properties, this.#bucket);
+    const idempotencyKey = this.#idempotency.ofWrite(key);
     const request: WriteRequest = {
       ...emptyWrite(isChange ? "patch" : "put", this.#consistency, this.#timeoutMs),
       value,
+      idempotencyKey,
       contentType: checkContentType(members.contentType ?? ""),
       contentEncoding: checkContentEncoding(members.contentEncoding ?? ""),
       meta: checkMetadata(metadataOf(members.meta), limits.metadataBytesMax),
@@ -391,10 +403,13 @@ class Import {
     };
     // The file may come from Redis, or from a bucket that Redis clients have written.
     const keyBytesMax = Math.max(limits.keyBytesMax, limits.redisKeyBytesMax);
-    const run = async (): Promise<number> => {
+    const isFirst = idempotencyKey !== "" && this.#exchange.head.isFirstAttempt;
+    const run = async (attempt: number): Promise<number> => {
       if (key.length > keyBytesMax)
         await refuseNewKey(this.#exchange, this.#bucket, key, keyBytesMax);
-      return (await kv.keys.write(this.#bucket, key, request)).state.conflictDropped;
+      this.hasChanges ||= isChange;
+      const write = isFirst && attempt === 1 ? { ...request, isFirstAttempt: true } : request;
+      return (await kv.keys.write(this.#bucket, key, write)).state.conflictDropped;
     };
     return { key, run, isIdempotent: !isChange && this.#properties.blindPut !== "sibling" };
   }
@@ -425,11 +440,12 @@ class Import {
 }
 
 /** An import that cannot continue reports its progress. */
-function withReport(thrown: unknown, { imported, failed }: Import): unknown {
+function withReport(thrown: unknown, { imported, failed, hasChanges }: Import): unknown {
   if (thrown instanceof ClientAborted || !(thrown instanceof HutchError)) return thrown;
+  const isPassing = thrown.retry !== "no" || retryOf(thrown.code) !== "no";
   return new HutchError(thrown.code, thrown.message, {
     data: { ...thrown.data, imported, failed },
-    retry: thrown.retry,
+    retry: hasChanges && isPassing ? "safe-with-idempotency-key" : thrown.retry,
     cause: thrown,
   });
 }

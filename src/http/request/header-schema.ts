@@ -133,6 +133,8 @@ const DEFAULT_EXPIRY_FIELDS = {
 export const IMPORT_HEADERS = WRITE_HEADERS.pick({
   "x-consistency": true,
   "x-timeout": true,
+  "idempotency-key": true,
+  "x-attempt": true,
 }).extend(DEFAULT_EXPIRY_FIELDS);
 
 /** The headers of a batch, which apply to all its operations. */
@@ -141,6 +143,7 @@ export const BATCH_HEADERS = WRITE_HEADERS.pick({
   "x-session": true,
   "x-timeout": true,
   "idempotency-key": true,
+  "x-attempt": true,
 }).extend(DEFAULT_EXPIRY_FIELDS);
 
 /** The headers of requests that concern one node. */

@@ -217,7 +217,13 @@ export class KeyOfBucket {
     const idempotencyKey = webPlatform.newIdempotencyKey();
     const options = { contentType: "application/json", ...consistencyOf(level), idempotencyKey };
     const headers = { ...writeHeaders(options), Prefer: "return=minimal" };
-    const request = { method: "PATCH", path: this.path, headers, body: change } as const;
+    const request = {
+      method: "PATCH",
+      path: this.path,
+      headers,
+      body: change,
+      hasNewKey: true,
+    } as const;
     return (await client.exchange(request, (answer) => readWritten(answer, ""))).acks;
   }
 

@@ -1,8 +1,9 @@
 /** An interrupted import, export or restore resumes only while its position describes the bucket. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
-import { appendFileSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { Witnesses } from "../../../src/cli/transfer/witnesses.ts";
 import { Client } from "../../../src/client/client.ts";
+import { RETRY_MS_MAX } from "../../../src/client/transport/transport.ts";
 import { expectExit, Site, type Store } from "../../backup/fixture.ts";
 
 setDefaultTimeout(120_000);
@@ -96,6 +97,103 @@ test("an import of increments does not start over by itself when its file has ch
   expect((await store.listed("hits"))["k00"]).toBe("1");
   expectExit(await store.run("import", "hits", file, "--from-line", "20"), 0);
   expect([(await store.listed("hits"))["k00"], await keyCount("hits")]).toEqual(["1", KEY_COUNT]);
+});
+
+/** Three pages of increments of ten counters. */
+function hitsFile(bucket: string): string {
+  const file = site.path(`${bucket}.ndjson`);
+  const lineAt = (at: number) => `{"key":"k${at % 10}","patch":{"increment":1}}\n`;
+  writeFileSync(file, Array.from({ length: 2010 }, (_, at) => lineAt(at)).join(""));
+  return file;
+}
+
+/** A proxy that gives each page to `answer`, with its number from 1 and a function that passes a body on. */
+function beforePages(
+  answer: (
+    page: number,
+    pass: (body: string) => Promise<Response>,
+    body: string,
+  ) => Promise<Response>,
+): Store {
+  let pageCount = 0;
+  const proxy = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      const { pathname, search } = new URL(request.url);
+      const { method, headers } = request;
+      const body = await request.text();
+      headers.delete("Content-Length");
+      const pass = (text: string) =>
+        fetch(store.url + pathname + search, { method, headers, ...(text && { body: text }) });
+      return body.includes("increment") ? answer(++pageCount, pass, body) : pass(body);
+    },
+  });
+  site.defer(() => proxy.stop(true));
+  return site.storeAt(proxy.url.origin);
+}
+
+const lost = async (applied: Promise<Response>) => {
+  await (await applied).text();
+  return new Response("", { status: 503 });
+};
+const OWN = { "X-Node": "n1" };
+const forbidden = () =>
+  Response.json({ code: "forbidden", detail: "no more" }, { status: 403, headers: OWN });
+const countsIn = async (bucket: string) => [...new Set(Object.values(await store.listed(bucket)))];
+
+test.each([
+  ["ordinary", {}],
+  ["strong", { strong: true }],
+])("increments count once in a(n) %s bucket although responses are lost", async (name, kind) => {
+  const bucket = `lost-${name}`;
+  await store.setBucket(bucket, kind);
+  const proxy = beforePages(async (page, pass, body) => {
+    if (page === 2) return lost(pass(body));
+    if (page !== 3) return pass(body);
+    // The repeat fails for the last line of one key, which the lost attempt has applied.
+    const errors = [{ line: 995, code: "unavailable", detail: "away" }];
+    return Response.json({ imported: 999, failed: 1, errors }, { headers: OWN });
+  });
+  const { stderr } = expectExit(await proxy.run("import", bucket, hitsFile(bucket)), 0);
+  expect(stderr).toContain("line 1995: away; trying again");
+  expect(await countsIn(bucket)).toEqual(["201"]);
+});
+
+test("a run that resumes repeats the increments in doubt only while the nodes recognise them", async () => {
+  const interrupted = async (bucket: string) => {
+    const proxy = beforePages(async (page, pass, body) =>
+      page === 1 ? pass(body) : page === 2 ? lost(pass(body)) : forbidden(),
+    );
+    const file = hitsFile(bucket);
+    expectExit(await proxy.run("import", bucket, file), 77);
+    return file;
+  };
+  expectExit(await store.run("import", "soon", await interrupted("soon")), 0);
+  expect(await countsIn("soon")).toEqual(["201"]);
+
+  const file = await interrupted("late");
+  const saved = JSON.parse(readFileSync(`${file}.hutch-progress`, "utf8"));
+  saved.place.unsettled.untilMs -= RETRY_MS_MAX;
+  writeFileSync(`${file}.hutch-progress`, JSON.stringify(saved));
+  expect(expectExit(await store.run("import", "late", file), 78).stderr).toContain(
+    "--from-line 1001 applies these lines again, and --from-line 2001 skips them",
+  );
+  expectExit(await store.run("import", "late", file, "--from-line", "2001"), 0);
+  expect(await countsIn("late")).toEqual(["201"]);
+});
+
+test("increments that a cache may have applied are not sent again, and refused ones leave no checkpoint", async () => {
+  await store.setBucket("hot", { cache: { bytesMax: 1 << 20 } });
+  const file = hitsFile("hot");
+  expectExit(await beforePages(async () => forbidden()).run("import", "hot", file), 77);
+  expect(existsSync(`${file}.hutch-progress`)).toBe(false);
+  const proxy = beforePages((_, pass, body) => lost(pass(body)));
+  for (const through of [proxy, store])
+    expect(expectExit(await through.run("import", "hot", file), 78).stderr).toContain(
+      "Cannot tell whether the increments in lines 1 to 1000 were applied",
+    );
+  expect(await (await store.ask("GET /v1/kv/hot/k0")).text()).toBe("100");
 });
 
 test("a restore and an export start over when the bucket was dropped, and an export after 20 hours", async () => {
