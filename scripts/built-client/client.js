@@ -972,17 +972,17 @@ async function batchBodies(bucket, operations, codec) {
     return `{"ops":[${texts.join()}]}`;
   };
 }
-function batchResults(answer, operations, codecOf, idempotencyKey) {
+function batchResults(answer, operations, codecOf, writeError) {
   const results = listIn(answer, "results");
   if (results.length !== operations.length)
     throw unreadable(`${results.length} results of ${operations.length} operations`);
-  return Promise.all(operations.map((operation, index) => resultOf(results[index], operation, codecOf(operation.key), idempotencyKey)));
+  return Promise.all(operations.map((operation, index) => resultOf(results[index], operation, codecOf(operation.key), writeError)));
 }
-async function resultOf(result, { op, key }, codec, idempotencyKey) {
+async function resultOf(result, { op, key }, codec, writeError) {
   const { problem, context = "", etag = "", status } = result;
   if (problem !== undefined && problem !== null) {
     const error = problemIn(problem, status);
-    return error.code === "key-not-found" ? absentEntry(key, error.context) : { kind: "failed", key, error: op === "get" ? error : withKey(error, idempotencyKey) };
+    return error.code === "key-not-found" ? absentEntry(key, error.context) : { kind: "failed", key, error: op === "get" ? error : writeError(error) };
   }
   const isShown = op === "get" || op === "patch" && status === 200;
   if (!isShown)
@@ -992,153 +992,21 @@ async function resultOf(result, { op, key }, codec, idempotencyKey) {
   return entryIn(result, key, codec);
 }
 
-// src/client/values/kept.ts
-var UNTYPED = "application/octet-stream";
-var METADATA_BYTES_MAX = 4096;
-function keeping(kept, options) {
-  const { contentType, contentEncoding, metadata } = kept;
-  const hasEnd = (options.ttl ?? options.expiresAt) !== undefined;
-  return {
-    ...options,
-    contentType: options.contentType ?? (contentType === UNTYPED ? undefined : contentType),
-    contentEncoding: options.contentEncoding ?? (canEncode(contentEncoding) ? contentEncoding : undefined),
-    metadata: options.metadata ?? metadata,
-    ttl: hasEnd ? options.ttl : "keep"
-  };
+// src/client/platform/certificate-errors.ts
+var UNTRUSTED = /^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|^CERT_(?:SIGNATURE|UNTRUSTED)/;
+var REMEDIES = {
+  CERT_HAS_EXPIRED: "renew the node's certificate or its authority",
+  CERT_NOT_YET_VALID: "compare the clocks of both machines",
+  ERR_TLS_CERT_ALTNAME_INVALID: "use a name that is in the node's certificate"
+};
+var TRUST_REMEDY = "name the file of the authority that signed the node's certificate in HUTCH_CA or in the option " + "ca; with a fetch of your own or before Node 20.16, start the process with NODE_EXTRA_CA_CERTS";
+function codeOf(thrown) {
+  const { code, cause } = thrown;
+  return String(code ?? cause?.code);
 }
-function keptOf(siblings) {
-  const values = siblings.filter(({ isDeleted }) => !isDeleted);
-  const [newest] = values;
-  const metadata = new Map;
-  let leftBytes = METADATA_BYTES_MAX;
-  for (const [name, text] of values.flatMap((value) => Object.entries(value.metadata))) {
-    leftBytes -= metadata.has(name) ? 0 : utf8(name + text).length;
-    if (leftBytes < 0)
-      break;
-    if (!metadata.has(name))
-      metadata.set(name, text);
-  }
-  return {
-    contentType: newest?.contentType ?? UNTYPED,
-    contentEncoding: newest?.contentEncoding,
-    metadata: Object.fromEntries(metadata)
-  };
-}
-
-// src/client/values/recent-map.ts
-var RECENT_COUNT_MAX = 1024;
-
-class RecentMap {
-  #entries = new Map;
-  #freeSize;
-  constructor(sizeMax = RECENT_COUNT_MAX) {
-    this.#freeSize = sizeMax;
-  }
-  get(key) {
-    return this.#entries.get(key)?.[0];
-  }
-  set(key, value, size = 1) {
-    this.delete(key);
-    this.#entries.set(key, [value, size]);
-    this.#freeSize -= size;
-    while (this.#freeSize < 0)
-      this.delete(this.#entries.keys().next().value);
-  }
-  delete(key) {
-    this.#freeSize += this.#entries.get(key)?.[1] ?? 0;
-    this.#entries.delete(key);
-  }
-}
-
-// src/client/operations/context-memory.ts
-var CONTEXTS_MAX = RECENT_COUNT_MAX;
-var UNREAD = { readCount: 0, isShared: false, wasAbsent: false };
-var UNREAD_ABSENT = { ...UNREAD, wasAbsent: true };
-
-class ContextMemory {
-  writeCount = 0;
-  #contexts = new RecentMap;
-  #writes = new RecentMap;
-  get(key) {
-    return this.#contexts.get(key)?.[0] ?? "";
-  }
-  chainOf(key) {
-    return this.#contexts.get(key)?.[1] ?? UNREAD;
-  }
-  set(key, context, chain = this.chainOf(key)) {
-    if (context === "")
-      this.#contexts.delete(key);
-    else
-      this.#contexts.set(key, [context, chain]);
-  }
-  read(key, context, wasAbsent = false) {
-    const readCount = this.chainOf(key).readCount + 1;
-    this.set(key, context, { readCount, isShared: readCount > 1, wasAbsent });
-  }
-  join(key, hasOwnRead = false) {
-    const chain = this.chainOf(key);
-    if (chain.readCount === 0)
-      return chain;
-    if (hasOwnRead)
-      chain.isShared = true;
-    else
-      chain.readCount--;
-    return chain;
-  }
-  isContinuing(context, chain) {
-    return context !== "" && !chain.isShared;
-  }
-  continued(key, context, since, chain) {
-    const last = this.#writes.get(key);
-    const isContinued = this.isContinuing(context, chain) && last?.[2] === chain && last[0] > since;
-    return isContinued ? last[1] : context;
-  }
-  written(key, context, isKept, chain, since = Infinity) {
-    const last = this.#writes.get(key);
-    if (last !== undefined && last[0] > since && last[1] !== context)
-      context = "";
-    this.#writes.set(key, [++this.writeCount, context, chain]);
-    chain.readCount = 0;
-    this.set(key, isKept ? context : "", chain.isShared ? chain.wasAbsent ? UNREAD_ABSENT : UNREAD : chain);
-  }
-}
-
-// src/client/platform/platform.ts
-var abortListeners = new WeakMap;
-function tellAborted({ target }) {
-  const signal = target;
-  for (const listener of abortListeners.get(signal) ?? [])
-    listener(signal.reason);
-}
-function whenAborted(signal, listener) {
-  if (signal === undefined)
-    return () => {
-      return;
-    };
-  const listeners = abortListeners.get(signal) ?? new Set;
-  if (listeners.size === 0)
-    signal.addEventListener("abort", tellAborted);
-  abortListeners.set(signal, listeners.add(listener));
-  return () => {
-    if (listeners.delete(listener) && listeners.size === 0)
-      signal.removeEventListener("abort", tellAborted);
-  };
-}
-function unlessAborted(work, signal) {
-  if (signal === undefined)
-    return work;
-  return new Promise((resolve, reject) => {
-    if (signal.aborted)
-      reject(signal.reason);
-    work.then(resolve, reject).then(whenAborted(signal, reject));
-  });
-}
-function sleep(platform, ms, signal) {
-  let cancel;
-  const rung = new Promise((resolve) => {
-    cancel = platform.alarm(ms, resolve);
-  });
-  return unlessAborted(rung, signal).finally(cancel);
+function certificateRemedy(thrown) {
+  const code = codeOf(thrown);
+  return UNTRUSTED.test(code) ? TRUST_REMEDY : REMEDIES[code] ?? "";
 }
 
 // src/base/machine/this-machine.ts
@@ -1303,6 +1171,7 @@ var IS_WORKERD = "WebSocketPair" in globalThis;
 var webPlatform = {
   send: (url, request) => fetch(url, { ...request, ...pastProxy(url), ...pastNextCache(request, newIdempotencyKey) }),
   sendWhole: isBrowser() ? sendAndTell : undefined,
+  mayResend,
   fetchLimit: fetchLimitOf(),
   atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
   warn,
@@ -1316,6 +1185,12 @@ var webPlatform = {
   },
   newIdempotencyKey
 };
+function mayResend({ method, keepalive }) {
+  if ("Deno" in globalThis)
+    return true;
+  const isBun = globalThis.process?.versions?.bun !== undefined;
+  return isBun && keepalive !== false && (method === "PUT" || method === "DELETE");
+}
 function fetchLimitOf() {
   if (isBrowser())
     return { count: 6, name: "HTTP/1.1", isPerNode: true };
@@ -1367,6 +1242,270 @@ function answerOf(request) {
 }
 function newIdempotencyKey() {
   return outsideRender(() => crypto.getRandomValues(new Uint32Array(KEY_WORDS))).join("_");
+}
+
+// src/client/transport/running-call.ts
+var NO_DESCRIPTOR = ["EMFILE", "ENFILE"];
+var NOT_LISTENING = [
+  ...["ECONNREFUSED", "ENOENT", "ConnectionRefused", "FailedToOpenSocket"],
+  ...["ENOTFOUND", "EAI_AGAIN", "getaddrinfo"],
+  /client error \(Connect\): (?:tcp connect|dns) error/
+];
+var NEVER_SENT = [
+  ...NO_DESCRIPTOR,
+  ...NOT_LISTENING,
+  ...["EACCES", "connect", "bad port", /client error \(Connect\)/],
+  ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"],
+  ...["ERR_SSL_WRONG_VERSION_NUMBER", "EPROTO"]
+];
+var AWAY = [
+  ...NOT_LISTENING,
+  ...["EHOSTUNREACH", "ENETUNREACH", /^Network connection (?:lost|failed)|^internal error/]
+];
+function notSentError(running, node) {
+  const { method, path } = running.request;
+  const error = new RequestError(node?.health.state === "down" ? "node-unreachable" : "overloaded", `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time`, { retry: "safe" });
+  return finalError(running, error);
+}
+function tooLateError({ request }) {
+  return new RequestError("write-indeterminate", `Cannot tell whether ${request.method} ${request.path} was done: an attempt got no response, ` + "and it is too late for the nodes to recognise a retry", { retry: "no" });
+}
+function timeoutError({ request, call }, budgetMs) {
+  const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
+  return call.isWrite ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" }) : new RequestError("read-timeout", detail, { retry: "safe" });
+}
+function asRequestError(thrown, running, url) {
+  if (thrown instanceof RequestError)
+    return thrown;
+  if (thrown instanceof HutchError)
+    return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
+  const failure = `${shownUrl(url)} (${reasonOf(thrown)})`;
+  if (!("advice" in Object(thrown)))
+    running.remedy ||= certificateRemedy(thrown);
+  if (!running.failures.includes(failure))
+    running.failures.push(failure);
+  const { call, isUncertain, mayBeResent } = running;
+  const isSafe = !call.isWrite || !isUncertain && !mayBeResent && wasNeverSent(thrown);
+  return new RequestError("node-unreachable", `Cannot reach a node: no response from ${running.failures.join(", ")}` + (running.remedy && `; ${running.remedy}`), { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown });
+}
+function reasonOf(thrown) {
+  const { cause, code } = thrown;
+  return cause instanceof Error && cause.message || messageOf(thrown) || String(code);
+}
+function wasNeverSent(thrown) {
+  return certificateRemedy(Object(thrown)) !== "" || hasSign(thrown, NEVER_SENT);
+}
+function hasSign(thrown, signs) {
+  const { cause } = Object(thrown);
+  return [thrown, cause, cause?.errors?.[0]].flatMap((error) => [error?.code, error?.syscall, error?.message]).some((text) => signs.some((sign) => typeof sign === "string" ? sign === text : sign.test(text)));
+}
+function failureOf(error, isWrite) {
+  const { retry, retryAfterMs, status, requestId } = error;
+  const isOfProxy = status >= 500 && requestId === "" && error.data["retry"] === undefined;
+  return {
+    kind: kindOf(error, isWrite),
+    retry,
+    retryAfterMs,
+    hasResponse: status !== 0 && !isOfProxy,
+    isCostly: isOfProxy || IS_WORKERD
+  };
+}
+function kindOf(error, isWrite) {
+  const { code, status, retry, cause, requestId } = error;
+  if (status === 0 && cause !== undefined) {
+    if (hasSign(cause, NO_DESCRIPTOR))
+      return "no-descriptor";
+    if (hasSign(cause, AWAY))
+      return "away";
+    return wasNeverSent(cause) ? "other" : "closed";
+  }
+  if (status === 408)
+    return "closed";
+  if (retry === "safe" && code === "overloaded")
+    return "overloaded";
+  if (retry === "safe" && (code === "shutting-down" || code === "unavailable"))
+    return "away";
+  return !isWrite && requestId === "" && [502, 503].includes(standardStatus(status)) ? "away" : "other";
+}
+function finalError({ isUncertain, request }, error) {
+  if (!isUncertain || error.retry === "safe-with-idempotency-key")
+    return error;
+  return new RequestError("write-indeterminate", `Cannot tell whether ${request.method} ${request.path} was done: an earlier attempt got ` + `no response, and the last one got: ${error.message}`, {
+    status: error.status,
+    requestId: error.requestId,
+    retry: "safe-with-idempotency-key",
+    cause: error
+  });
+}
+
+// src/client/operations/send-batch.ts
+async function sendBatch(calls, { bucket, operations, bodyOf, idempotencyKey, options, turn }, codecOf, places) {
+  const isWrite = idempotencyKey !== "";
+  let isUncertain = false;
+  const request = {
+    method: "POST",
+    path: "/v1/batch",
+    bucket,
+    headers: { "Content-Type": "application/json", "Idempotency-Key": idempotencyKey },
+    hasNewKey: isWrite && !options.idempotencyKey,
+    onUncertain: () => void (isUncertain = true)
+  };
+  const send = (isTyped) => calls.any({ ...request, body: bodyOf(isTyped) }, isWrite, options, readJson, turn);
+  const answer = await send(true).catch((error) => error?.code === "unknown-field" ? send(false) : Promise.reject(error)).finally(() => {
+    for (const place of places)
+      calls.written(place);
+  });
+  const writeError = (error) => withKey(finalError({ isUncertain, request }, error), idempotencyKey);
+  return batchResults(answer, operations, codecOf, writeError);
+}
+
+// src/client/values/kept.ts
+var UNTYPED = "application/octet-stream";
+var METADATA_BYTES_MAX = 4096;
+function keeping(kept, options) {
+  const { contentType, contentEncoding, metadata } = kept;
+  const hasEnd = (options.ttl ?? options.expiresAt) !== undefined;
+  return {
+    ...options,
+    contentType: options.contentType ?? (contentType === UNTYPED ? undefined : contentType),
+    contentEncoding: options.contentEncoding ?? (canEncode(contentEncoding) ? contentEncoding : undefined),
+    metadata: options.metadata ?? metadata,
+    ttl: hasEnd ? options.ttl : "keep"
+  };
+}
+function keptOf(siblings) {
+  const values = siblings.filter(({ isDeleted }) => !isDeleted);
+  const [newest] = values;
+  const metadata = new Map;
+  let leftBytes = METADATA_BYTES_MAX;
+  for (const [name, text] of values.flatMap((value) => Object.entries(value.metadata))) {
+    leftBytes -= metadata.has(name) ? 0 : utf8(name + text).length;
+    if (leftBytes < 0)
+      break;
+    if (!metadata.has(name))
+      metadata.set(name, text);
+  }
+  return {
+    contentType: newest?.contentType ?? UNTYPED,
+    contentEncoding: newest?.contentEncoding,
+    metadata: Object.fromEntries(metadata)
+  };
+}
+
+// src/client/values/recent-map.ts
+var RECENT_COUNT_MAX = 1024;
+
+class RecentMap {
+  #entries = new Map;
+  #freeSize;
+  constructor(sizeMax = RECENT_COUNT_MAX) {
+    this.#freeSize = sizeMax;
+  }
+  get(key) {
+    return this.#entries.get(key)?.[0];
+  }
+  set(key, value, size = 1) {
+    this.delete(key);
+    this.#entries.set(key, [value, size]);
+    this.#freeSize -= size;
+    while (this.#freeSize < 0)
+      this.delete(this.#entries.keys().next().value);
+  }
+  delete(key) {
+    this.#freeSize += this.#entries.get(key)?.[1] ?? 0;
+    this.#entries.delete(key);
+  }
+}
+
+// src/client/operations/context-memory.ts
+var CONTEXTS_MAX = RECENT_COUNT_MAX;
+var UNREAD = { readCount: 0, isShared: false, wasAbsent: false };
+var UNREAD_ABSENT = { ...UNREAD, wasAbsent: true };
+
+class ContextMemory {
+  writeCount = 0;
+  #contexts = new RecentMap;
+  #writes = new RecentMap;
+  get(key) {
+    return this.#contexts.get(key)?.[0] ?? "";
+  }
+  chainOf(key) {
+    return this.#contexts.get(key)?.[1] ?? UNREAD;
+  }
+  set(key, context, chain = this.chainOf(key)) {
+    if (context === "")
+      this.#contexts.delete(key);
+    else
+      this.#contexts.set(key, [context, chain]);
+  }
+  read(key, context, wasAbsent = false) {
+    const readCount = this.chainOf(key).readCount + 1;
+    this.set(key, context, { readCount, isShared: readCount > 1, wasAbsent });
+  }
+  join(key, hasOwnRead = false) {
+    const chain = this.chainOf(key);
+    if (chain.readCount === 0)
+      return chain;
+    if (hasOwnRead)
+      chain.isShared = true;
+    else
+      chain.readCount--;
+    return chain;
+  }
+  isContinuing(context, chain) {
+    return context !== "" && !chain.isShared;
+  }
+  continued(key, context, since, chain) {
+    const last = this.#writes.get(key);
+    const isContinued = this.isContinuing(context, chain) && last?.[2] === chain && last[0] > since;
+    return isContinued ? last[1] : context;
+  }
+  written(key, context, isKept, chain, since = Infinity) {
+    const last = this.#writes.get(key);
+    if (last !== undefined && last[0] > since && last[1] !== context)
+      context = "";
+    this.#writes.set(key, [++this.writeCount, context, chain]);
+    chain.readCount = 0;
+    this.set(key, isKept ? context : "", chain.isShared ? chain.wasAbsent ? UNREAD_ABSENT : UNREAD : chain);
+  }
+}
+
+// src/client/platform/platform.ts
+var abortListeners = new WeakMap;
+function tellAborted({ target }) {
+  const signal = target;
+  for (const listener of abortListeners.get(signal) ?? [])
+    listener(signal.reason);
+}
+function whenAborted(signal, listener) {
+  if (signal === undefined)
+    return () => {
+      return;
+    };
+  const listeners = abortListeners.get(signal) ?? new Set;
+  if (listeners.size === 0)
+    signal.addEventListener("abort", tellAborted);
+  abortListeners.set(signal, listeners.add(listener));
+  return () => {
+    if (listeners.delete(listener) && listeners.size === 0)
+      signal.removeEventListener("abort", tellAborted);
+  };
+}
+function unlessAborted(work, signal) {
+  if (signal === undefined)
+    return work;
+  return new Promise((resolve, reject) => {
+    if (signal.aborted)
+      reject(signal.reason);
+    work.then(resolve, reject).then(whenAborted(signal, reject));
+  });
+}
+function sleep(platform, ms, signal) {
+  let cancel;
+  const rung = new Promise((resolve) => {
+    cancel = platform.alarm(ms, resolve);
+  });
+  return unlessAborted(rung, signal).finally(cancel);
 }
 
 // src/client/transport/call-queue.ts
@@ -1761,116 +1900,6 @@ class GetOrSet {
 function isOfMinority({ headers }) {
   const [, n, ok] = /n=(\d+), ok=(\d+)/.exec(headers.get("X-Replies") ?? "") ?? [];
   return 2 * Number(ok) <= Number(n) && !headers.has("X-Fencing-Token");
-}
-
-// src/client/platform/certificate-errors.ts
-var UNTRUSTED = /^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|^CERT_(?:SIGNATURE|UNTRUSTED)/;
-var REMEDIES = {
-  CERT_HAS_EXPIRED: "renew the node's certificate or its authority",
-  CERT_NOT_YET_VALID: "compare the clocks of both machines",
-  ERR_TLS_CERT_ALTNAME_INVALID: "use a name that is in the node's certificate"
-};
-var TRUST_REMEDY = "name the file of the authority that signed the node's certificate in HUTCH_CA or in the option " + "ca; with a fetch of your own or before Node 20.16, start the process with NODE_EXTRA_CA_CERTS";
-function codeOf(thrown) {
-  const { code, cause } = thrown;
-  return String(code ?? cause?.code);
-}
-function certificateRemedy(thrown) {
-  const code = codeOf(thrown);
-  return UNTRUSTED.test(code) ? TRUST_REMEDY : REMEDIES[code] ?? "";
-}
-
-// src/client/transport/running-call.ts
-var NO_DESCRIPTOR = ["EMFILE", "ENFILE"];
-var NOT_LISTENING = [
-  ...["ECONNREFUSED", "ENOENT", "ConnectionRefused", "FailedToOpenSocket"],
-  ...["ENOTFOUND", "EAI_AGAIN", "getaddrinfo"],
-  /client error \(Connect\): (?:tcp connect|dns) error/
-];
-var NEVER_SENT = [
-  ...NO_DESCRIPTOR,
-  ...NOT_LISTENING,
-  ...["EACCES", "connect", "bad port", /client error \(Connect\)/],
-  ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"],
-  ...["ERR_SSL_WRONG_VERSION_NUMBER", "EPROTO"]
-];
-var AWAY = [
-  ...NOT_LISTENING,
-  ...["EHOSTUNREACH", "ENETUNREACH", /^Network connection (?:lost|failed)|^internal error/]
-];
-function notSentError(running, node) {
-  const { method, path } = running.request;
-  const error = new RequestError(node?.health.state === "down" ? "node-unreachable" : "overloaded", `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time`, { retry: "safe" });
-  return finalError(running, error);
-}
-function tooLateError({ request }) {
-  return new RequestError("write-indeterminate", `Cannot tell whether ${request.method} ${request.path} was done: an attempt got no response, ` + "and it is too late for the nodes to recognise a retry", { retry: "no" });
-}
-function timeoutError({ request, call }, budgetMs) {
-  const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
-  return call.isWrite ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" }) : new RequestError("read-timeout", detail, { retry: "safe" });
-}
-function asRequestError(thrown, running, url) {
-  if (thrown instanceof RequestError)
-    return thrown;
-  if (thrown instanceof HutchError)
-    return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
-  const failure = `${shownUrl(url)} (${reasonOf(thrown)})`;
-  if (!("advice" in Object(thrown)))
-    running.remedy ||= certificateRemedy(thrown);
-  if (!running.failures.includes(failure))
-    running.failures.push(failure);
-  const isSafe = !running.call.isWrite || !running.isUncertain && wasNeverSent(thrown);
-  return new RequestError("node-unreachable", `Cannot reach a node: no response from ${running.failures.join(", ")}` + (running.remedy && `; ${running.remedy}`), { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown });
-}
-function reasonOf(thrown) {
-  const { cause, code } = thrown;
-  return cause instanceof Error && cause.message || messageOf(thrown) || String(code);
-}
-function wasNeverSent(thrown) {
-  return certificateRemedy(Object(thrown)) !== "" || hasSign(thrown, NEVER_SENT);
-}
-function hasSign(thrown, signs) {
-  const { cause } = Object(thrown);
-  return [thrown, cause, cause?.errors?.[0]].flatMap((error) => [error?.code, error?.syscall, error?.message]).some((text) => signs.some((sign) => typeof sign === "string" ? sign === text : sign.test(text)));
-}
-function failureOf(error, isWrite) {
-  const { retry, retryAfterMs, status, requestId } = error;
-  const isOfProxy = status >= 500 && requestId === "" && error.data["retry"] === undefined;
-  return {
-    kind: kindOf(error, isWrite),
-    retry,
-    retryAfterMs,
-    hasResponse: status !== 0 && !isOfProxy,
-    isCostly: isOfProxy || IS_WORKERD
-  };
-}
-function kindOf(error, isWrite) {
-  const { code, status, retry, cause, requestId } = error;
-  if (status === 0 && cause !== undefined) {
-    if (hasSign(cause, NO_DESCRIPTOR))
-      return "no-descriptor";
-    if (hasSign(cause, AWAY))
-      return "away";
-    return wasNeverSent(cause) ? "other" : "closed";
-  }
-  if (status === 408)
-    return "closed";
-  if (retry === "safe" && code === "overloaded")
-    return "overloaded";
-  if (retry === "safe" && (code === "shutting-down" || code === "unavailable"))
-    return "away";
-  return !isWrite && requestId === "" && [502, 503].includes(standardStatus(status)) ? "away" : "other";
-}
-function finalError({ isUncertain, request }, error) {
-  if (!isUncertain || error.retry === "safe-with-idempotency-key")
-    return error;
-  return new RequestError("write-indeterminate", `Cannot tell whether ${request.method} ${request.path} was done: an earlier attempt got ` + `no response, and the last one got: ${error.message}`, {
-    status: error.status,
-    requestId: error.requestId,
-    retry: "safe-with-idempotency-key",
-    cause: error
-  });
 }
 
 // src/client/operations/added-key.ts
@@ -2916,30 +2945,15 @@ class Bucket {
     const calls = this.#calls;
     const writes = operations.filter(({ op }) => op !== "get");
     const places = new Set(writes.map(({ key }) => `${this.name}/${key}`));
-    const isWrite = writes.length > 0;
-    const idempotencyKey = isWrite ? calls.idempotencyKey(options.idempotencyKey) : "";
-    const headers = { "Content-Type": "application/json", "Idempotency-Key": idempotencyKey };
+    const idempotencyKey = writes.length > 0 ? calls.idempotencyKey(options.idempotencyKey) : "";
     const allCommute = writes.every((write) => write.op === "patch" && commutes(write.patch, write));
     const running = calls.order.run(places, allCommute, async (turn) => {
       const chains = operations.map(({ key }) => this.#contexts.chainOf(key));
       const bodyOf = await batchBodies(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
       const since = this.#contexts.writeCount;
-      const send = (isTyped) => {
-        const request = {
-          method: "POST",
-          path: "/v1/batch",
-          headers,
-          body: bodyOf(isTyped),
-          hasNewKey: isWrite && !options.idempotencyKey
-        };
-        return calls.any(request, isWrite, options, readJson, turn);
-      };
-      const answer = await send(true).catch((error) => error?.code === "unknown-field" ? send(false) : Promise.reject(error)).finally(() => {
-        for (const place of places)
-          calls.written(place);
-      });
-      const results = await batchResults(answer, operations, (key) => this.#codecOf(key), idempotencyKey);
+      const batch = { bucket: this.name, operations, bodyOf, idempotencyKey, options, turn };
+      const results = await sendBatch(calls, batch, (key) => this.#codecOf(key), places);
       for (const [index, result] of results.entries())
         if (operations[index].op !== "get" && result.kind !== "failed")
           this.#contexts.written(result.key, result.context, this.#contexts.get(result.key) !== "", chains[index], since);
@@ -4412,6 +4426,8 @@ var NODE_TIMEOUT_MS_MAX = 60000;
 var ANSWER_MS_MAX = 100;
 var BODY_BYTES_MAX2 = 2 * 1024 * 1024;
 var PRESUMED_BYTES_PER_MS = BODY_BYTES_MAX2 / 5000;
+var BATCH_INIT = { method: "POST" };
+var respondingUrls = new RecentMap;
 
 class Attempts {
   #options;
@@ -4541,6 +4557,8 @@ class Attempts {
     const response = await this.#send(running, sent, budgetMs);
     sent.response = checkedAnswer(response, node.url);
     const nowMs = platform.nowMs();
+    if (node.id === "")
+      respondingUrls.set(node.url, true);
     pool.answered(node, response.headers.get("X-Node"), nowMs);
     pool.reported(node, response.headers.get(TROUBLE_HEADER), nowMs);
     node.takesBatches = response.headers.get(BATCH_HEADER) === BATCH_VERSION;
@@ -4565,6 +4583,7 @@ class Attempts {
     const { request, call, outgoing, failedCount } = running;
     const { node, isHedge } = sent;
     const init = requestInit(request, this.#headers(running, budgetMs));
+    running.mayBeResent = !!platform.mayResend?.(BATCH_INIT);
     const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
     const isBusy = isPlain && node.queues[call.isWrite ? "write" : "read"].runningCount > FEW;
     if (isBusy && isCoalescing && node.takesBatches) {
@@ -4574,6 +4593,11 @@ class Attempts {
       running.hasLostBatch = response?.headers.has("X-Node") === false;
       if (response)
         return response;
+    }
+    if (call.isWrite && platform.mayResend?.(init)) {
+      if (node.health.state !== "up" || node.id === "" && !respondingUrls.get(node.url))
+        init.keepalive = false;
+      running.mayBeResent = platform.mayResend(init);
     }
     const controller = new AbortController;
     sent.onCancel = (reason) => controller.abort(reason);
@@ -4792,6 +4816,8 @@ class Transport {
       running.waitCount++;
     if (error.retry === "safe-with-idempotency-key")
       running.isUncertain = call.isWrite;
+    if (running.isUncertain)
+      running.request.onUncertain?.();
     if (next.pauseMs > 0)
       await sleep(platform, next.pauseMs, call.signal);
     clock.spentMs += next.pauseMs;
@@ -4840,6 +4866,7 @@ function runningOf(request, call, options) {
     remedy: "",
     isHurried: false,
     hasLostBatch: false,
+    mayBeResent: false,
     isUncertain: !!request.mayHaveRun,
     sentMs: request.sentMs ?? Infinity
   };
@@ -5238,6 +5265,7 @@ function callsOf(options) {
     ...webPlatform,
     ...sendingOf(options, urls),
     ...hasOwnFetch && { fetchLimit: undefined },
+    ...options.platform?.send && { mayResend: undefined },
     ...options.platform?.alarm && { atEndOfTurn: undefined },
     ...options.platform
   };

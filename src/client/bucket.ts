@@ -16,7 +16,8 @@
 import { utf8 } from "../base/bytes.ts";
 import { HutchError } from "../base/errors.ts";
 import { encodeContent } from "./values/content-encoding.ts";
-import { batchBodies, batchResults } from "./wire/batch.ts";
+import { batchBodies } from "./wire/batch.ts";
+import { sendBatch } from "./operations/send-batch.ts";
 import type { Calls } from "./operations/calls.ts";
 import { type Codec, bytes, encodedBy, isOpaqueBytes, text, naming } from "./values/codecs.ts";
 import { keeping, keptOf } from "./values/kept.ts";
@@ -36,7 +37,6 @@ import {
   factsOf,
   readPresence,
   valueBytesOf,
-  readJson,
   readRawEntry,
 } from "./wire/readings.ts";
 import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./operations/upload.ts";
@@ -571,9 +571,7 @@ export class Bucket<Value, Input = Value> {
     const calls = this.#calls;
     const writes = operations.filter(({ op }) => op !== "get");
     const places = new Set(writes.map(({ key }) => `${this.name}/${key}`));
-    const isWrite = writes.length > 0;
-    const idempotencyKey = isWrite ? calls.idempotencyKey(options.idempotencyKey) : "";
-    const headers = { "Content-Type": "application/json", "Idempotency-Key": idempotencyKey };
+    const idempotencyKey = writes.length > 0 ? calls.idempotencyKey(options.idempotencyKey) : "";
     const allCommute = writes.every(
       (write) => write.op === "patch" && commutes(write.patch, write),
     );
@@ -582,30 +580,8 @@ export class Bucket<Value, Input = Value> {
       const bodyOf = await batchBodies(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
       const since = this.#contexts.writeCount;
-      const send = (isTyped: boolean): Promise<unknown> => {
-        const request = {
-          method: "POST",
-          path: "/v1/batch",
-          headers,
-          body: bodyOf(isTyped),
-          hasNewKey: isWrite && !options.idempotencyKey,
-        } as const;
-        return calls.any(request, isWrite, options, readJson, turn);
-      };
-      const answer = await send(true)
-        // The first release knows no content type in a batch, and then runs nothing of it.
-        .catch((error: HutchError) =>
-          error?.code === "unknown-field" ? send(false) : Promise.reject(error),
-        )
-        .finally(() => {
-          for (const place of places) calls.written(place);
-        });
-      const results = await batchResults(
-        answer,
-        operations,
-        (key) => this.#codecOf(key),
-        idempotencyKey,
-      );
+      const batch = { bucket: this.name, operations, bodyOf, idempotencyKey, options, turn };
+      const results = await sendBatch(calls, batch, (key) => this.#codecOf(key), places);
       for (const [index, result] of results.entries())
         if (operations[index]!.op !== "get" && result.kind !== "failed")
           this.#contexts.written(

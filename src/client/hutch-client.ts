@@ -158,6 +158,8 @@ function callsOf(options: HutchClientOptions): Calls {
     ...sendingOf(options, urls),
     // Another `fetch` has other limits.
     ...(hasOwnFetch && { fetchLimit: undefined }),
+    // Another `send` has no connections.
+    ...(options.platform?.send && { mayResend: undefined }),
     // Another clock has other turns.
     ...(options.platform?.alarm && { atEndOfTurn: undefined }),
     ...options.platform,

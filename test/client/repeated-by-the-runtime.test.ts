@@ -35,13 +35,38 @@ test.each<[string, (client: HutchClient) => Promise<unknown>]>([
   const server = hangingUp(arrived);
   try {
     const client = new HutchClient({ urls: [`http://127.0.0.1:${server.port}`], retries: 0 });
-    await write(client);
-    await write(client);
+    // The first write to an address has a connection of its own.
+    for (let count = 0; count < 3; count++) await write(client);
   } finally {
     server.stop(true);
   }
-  expect(arrived.map((head) => head.split(" ")[0])).toEqual([method, method, method]);
-  const [first, second, again] = arrived.map(keyIn);
+  expect(arrived.map((head) => head.split(" ")[0])).toEqual(Array(4).fill(method));
+  const [, first, second, again] = arrived.map(keyIn);
   expect(second).toMatch(/^\w{16,}$/);
   expect([again, first === second]).toEqual([second!, false]);
+});
+
+test("a failed write of a batch is not called safe after an attempt without a response", async () => {
+  const problem = { code: "unavailable", detail: "away", retry: "safe" };
+  const refusal = () =>
+    Response.json({ results: [{ status: 503, problem }] }, { headers: { "X-Node": "n1" } });
+  const cut = () => Promise.reject(new TypeError("the connection broke"));
+  const answers = [refusal, cut, refusal];
+  const client = new HutchClient({ urls: ["http://n1"], fetch: async () => answers.shift()!() });
+  for (const retry of ["safe", "safe-with-idempotency-key"])
+    expect(await client.bucket("demo").batch([{ op: "delete", key: "k" }])).toMatchObject([
+      { error: { retry, idempotencyKey: expect.stringMatching(/./) } },
+    ]);
+});
+
+test("only the first attempt of an increment says that it is the first, and not with the caller's key", async () => {
+  const marks: unknown[] = [];
+  const fetch = async (_: string, { headers }: RequestInit) => {
+    if (marks.push(headers["X-Attempt"]) === 1) throw new TypeError("the connection broke");
+    return Response.json(1, { headers: { "X-Node": "n1" } });
+  };
+  const bucket = new HutchClient({ urls: ["http://n1"], fetch }).bucket("demo");
+  await bucket.patch("k", { increment: 1 });
+  await bucket.patch("k", { increment: 1 }, { idempotencyKey: "own" });
+  expect(marks).toEqual(["first", undefined, undefined]);
 });

@@ -26,6 +26,7 @@ export const webPlatform: Platform & {
   send: (url, request) =>
     fetch(url, { ...request, ...pastProxy(url), ...pastNextCache(request, newIdempotencyKey) }),
   sendWhole: isBrowser() ? sendAndTell : undefined,
+  mayResend,
   fetchLimit: fetchLimitOf(),
   atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
   warn,
@@ -39,6 +40,13 @@ export const webPlatform: Platform & {
   },
   newIdempotencyKey,
 };
+
+/** Deno repeats every method, Bun the idempotent ones, and Node none. The errors of the others prove nothing anyway. */
+function mayResend({ method, keepalive }: RequestInit): boolean {
+  if ("Deno" in globalThis) return true;
+  const isBun = (globalThis as ServerWorld).process?.versions?.bun !== undefined;
+  return isBun && keepalive !== false && (method === "PUT" || method === "DELETE");
+}
 
 function fetchLimitOf(): FetchLimit | undefined {
   if (isBrowser()) return { count: 6, name: "HTTP/1.1", isPerNode: true };

@@ -14,6 +14,7 @@ import { BATCH_HEADER, BATCH_VERSION } from "../../base/encoding/batch-groups.ts
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { TROUBLE_HEADER } from "../../base/node-trouble.ts";
 import { RequestError } from "../values/errors.ts";
+import { RecentMap } from "../values/recent-map.ts";
 import { RetryBudget } from "./retry-budget.ts";
 import { STALL_MS_MIN } from "./node-path.ts";
 import type { PoolNode } from "./node-pool.ts";
@@ -45,6 +46,10 @@ const ANSWER_MS_MAX = 100;
 export const BODY_BYTES_MAX: number = 2 * 1024 * 1024;
 /** `fetch` does not report how much it has sent, so the rest of a larger body is presumed to move at that rate. */
 const PRESUMED_BYTES_PER_MS = BODY_BYTES_MAX / 5000;
+
+const BATCH_INIT: RequestInit = { method: "POST" };
+/** The addresses that have responded to any client of the process, which share their connections. */
+const respondingUrls = new RecentMap<true>();
 
 export type Reader<Answer> = (response: Response) => Answer | Promise<Answer>;
 
@@ -191,6 +196,7 @@ export class Attempts {
     const response = await this.#send(running, sent, budgetMs);
     sent.response = checkedAnswer(response, node.url);
     const nowMs = platform.nowMs();
+    if (node.id === "") respondingUrls.set(node.url, true);
     pool.answered(node, response.headers.get("X-Node"), nowMs);
     pool.reported(node, response.headers.get(TROUBLE_HEADER), nowMs);
     node.takesBatches = response.headers.get(BATCH_HEADER) === BATCH_VERSION;
@@ -217,6 +223,7 @@ export class Attempts {
     const { request, call, outgoing, failedCount } = running;
     const { node, isHedge } = sent;
     const init = requestInit(request, this.#headers(running, budgetMs));
+    running.mayBeResent = !!platform.mayResend?.(BATCH_INIT);
     const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
     // A plain call is in this queue.
     const isBusy = isPlain && node.queues[call.isWrite ? "write" : "read"]!.runningCount > FEW;
@@ -226,6 +233,12 @@ export class Attempts {
       const response = await outbox.send(running, init, sent);
       running.hasLostBatch = response?.headers.has("X-Node") === false;
       if (response) return response;
+    }
+    if (call.isWrite && platform.mayResend?.(init)) {
+      // On a connection of its own, a refusal proves that the write was not sent. It is worth that where one is likely.
+      if (node.health.state !== "up" || (node.id === "" && !respondingUrls.get(node.url)))
+        init.keepalive = false;
+      running.mayBeResent = platform.mayResend(init);
     }
     const controller = new AbortController();
     sent.onCancel = (reason): void => controller.abort(reason);

@@ -24,7 +24,7 @@ const NOT_LISTENING: Signs = [
   ...["ENOTFOUND", "EAI_AGAIN", "getaddrinfo"],
   /client error \(Connect\): (?:tcp connect|dns) error/,
 ];
-/** These errors occur before a request has left the process. */
+/** These errors occur before a request has left the process on this connection. */
 const NEVER_SENT: Signs = [
   ...NO_DESCRIPTOR,
   ...NOT_LISTENING,
@@ -105,6 +105,8 @@ export interface Running extends FailureCounts {
   isHurried: boolean;
   /** A proxy has failed the batch of the first attempt, which says little about the call alone. */
   hasLostBatch: boolean;
+  /** The runtime may repeat the current attempt unseen, so no error proves that it was never sent. */
+  mayBeResent: boolean;
   /** An attempt of a write ended with an unknown outcome. */
   isUncertain: boolean;
   /** The start of the first such attempt, or else of the last one. */
@@ -151,7 +153,8 @@ export function asRequestError(thrown: unknown, running: Running, url: string): 
   // A `fetch` that brings its own advice, as the command line's does, knows better.
   if (!("advice" in Object(thrown))) running.remedy ||= certificateRemedy(thrown);
   if (!running.failures.includes(failure)) running.failures.push(failure);
-  const isSafe = !running.call.isWrite || (!running.isUncertain && wasNeverSent(thrown));
+  const { call, isUncertain, mayBeResent } = running;
+  const isSafe = !call.isWrite || (!isUncertain && !mayBeResent && wasNeverSent(thrown));
   return new RequestError(
     "node-unreachable",
     `Cannot reach a node: no response from ${running.failures.join(", ")}` +

@@ -255,6 +255,7 @@ export class Transport {
     if (next.countsAs === "overload") running.overloadCount++;
     if (next.countsAs === "wait") running.waitCount++;
     if (error.retry === "safe-with-idempotency-key") running.isUncertain = call.isWrite;
+    if (running.isUncertain) running.request.onUncertain?.();
     if (next.pauseMs > 0) await sleep(platform, next.pauseMs, call.signal);
     clock.spentMs += next.pauseMs;
   }
@@ -304,6 +305,7 @@ function runningOf(request: WireRequest, call: TransportCall, options: Transport
     remedy: "",
     isHurried: false,
     hasLostBatch: false,
+    mayBeResent: false,
     isUncertain: !!request.mayHaveRun,
     sentMs: request.sentMs ?? Infinity,
   };

@@ -1,7 +1,7 @@
 /** Many operations in one request: the body of `POST /v1/batch`, and its results. */
 
 import { type Codec, encodedBy } from "../values/codecs.ts";
-import { withKey } from "../values/errors.ts";
+import type { RequestError } from "../values/errors.ts";
 import { toBase64url } from "../values/base64.ts";
 import { absentEntry, type EntryJson, entryIn, listIn, problemIn, unreadable } from "./readings.ts";
 import type { BatchOperation, BatchResult } from "../values/types.ts";
@@ -41,14 +41,14 @@ export function batchResults<Value, Input>(
   answer: unknown,
   operations: readonly BatchOperation<Input>[],
   codecOf: (key: string) => Codec<Value, Input>,
-  idempotencyKey: string,
+  writeError: (error: RequestError) => RequestError,
 ): Promise<BatchResult<Value>[]> {
   const results = listIn<BatchResultJson>(answer, "results");
   if (results.length !== operations.length)
     throw unreadable(`${results.length} results of ${operations.length} operations`);
   return Promise.all(
     operations.map((operation, index) =>
-      resultOf(results[index]!, operation, codecOf(operation.key), idempotencyKey),
+      resultOf(results[index]!, operation, codecOf(operation.key), writeError),
     ),
   );
 }
@@ -57,14 +57,14 @@ async function resultOf<Value, Input>(
   result: BatchResultJson,
   { op, key }: BatchOperation<Input>,
   codec: Codec<Value, Input>,
-  idempotencyKey: string,
+  writeError: (error: RequestError) => RequestError,
 ): Promise<BatchResult<Value>> {
   const { problem, context = "", etag = "", status } = result;
   if (problem !== undefined && problem !== null) {
     const error = problemIn(problem, status);
     return error.code === "key-not-found"
       ? absentEntry(key, error.context)
-      : { kind: "failed", key, error: op === "get" ? error : withKey(error, idempotencyKey) };
+      : { kind: "failed", key, error: op === "get" ? error : writeError(error) };
   }
   const isShown = op === "get" || (op === "patch" && status === 200);
   if (!isShown) return { kind: "written", key, context, etag };

@@ -38,6 +38,23 @@ function relay(port: number, target: NodeProcess | Promise<NodeProcess>): Bun.Se
   });
 }
 
+/** The `retry` of a write that cannot connect to a node which is known to be down, or has never responded. */
+const refusalOn = (runtime: Runtime): string =>
+  runtime === WORKERD || runtime === DENO ? "safe-with-idempotency-key" : "safe";
+
+function diesAtThirdRequest(): Bun.Server<undefined> {
+  let count = 0;
+  return Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request, server) {
+      await request.bytes();
+      if (++count > 2) void server.stop(true);
+      return new Response(null, { status: 204, headers: { "X-Node": "n1" } });
+    },
+  });
+}
+
 const SCENES: Record<string, (ask: Ask, runtime: Runtime) => Promise<void>> = {
   async "no call of a burst fails"(ask) {
     for (const total of [100, 200])
@@ -72,8 +89,18 @@ const SCENES: Record<string, (ask: Ask, runtime: Runtime) => Promise<void>> = {
   async "a refused HTTPS connection is reported as safe where the runtime proves it"(ask, runtime) {
     expect(await ask("put", [`https://127.0.0.1:${freePort()}`])).toMatchObject({
       code: "node-unreachable",
-      retry: runtime === WORKERD ? "safe-with-idempotency-key" : "safe",
+      retry: refusalOn(runtime),
     });
+  },
+
+  async "a write is not reported as safe if its node dies after it has arrived"(ask, runtime) {
+    for (const kindOfWrite of [0, 1, 2]) {
+      using server = diesAtThirdRequest();
+      expect(await ask("writeOnKept", [`http://127.0.0.1:${server.port}`], kindOfWrite)).toEqual([
+        "safe-with-idempotency-key",
+        refusalOn(runtime),
+      ]);
+    }
   },
 };
 

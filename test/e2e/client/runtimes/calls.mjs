@@ -19,6 +19,24 @@ const CALLS = {
     const sum = (await times(count, (key) => bucket.get(key))).reduce((a, b) => a + b);
     return [sum, await bucket.get("count"), await bucket.get("last")];
   },
+  /** Returns the `retry` of two writes after two puts, which leave a connection open. */
+  async writeOnKept(_, { urls, name, count }) {
+    const bucket = new HutchClient({ urls, retries: 0 }).bucket(name);
+    const write = [
+      () => bucket.put("k", 1),
+      () => bucket.delete("k"),
+      () => bucket.patch("k", { increment: 1 }),
+    ][count];
+    const retries = [];
+    await bucket.put("k", 1);
+    await bucket.put("k", 1);
+    while (retries.length < 2) {
+      // A runtime may need a turn to put the connection back.
+      await new Promise((resolve) => setTimeout(resolve, 20));
+      retries.push(await write().catch(({ retry }) => retry));
+    }
+    return retries;
+  },
   put: (_, { urls, name }) => new HutchClient({ urls, retries: 0 }).bucket(name).put("k", 1),
 };
 

@@ -29,6 +29,11 @@ export interface Platform {
 	readonly sendWhole?: SendWhole | undefined;
 	/** An application's own `send` for requests on one key, whose response is read whole. There is no default. */
 	readonly sendSmall?: SendSmall | undefined;
+	/**
+	* Whether `send` may repeat this request by itself when a kept connection breaks. It then reports only the failure of
+	* the second connection, although the node may have got the first request.
+	*/
+	readonly mayResend?: ((request: RequestInit) => boolean) | undefined;
 	readonly fetchLimit?: FetchLimit | undefined;
 	/** Calls `run` after the other work of this turn of the event loop. Without it, calls are not coalesced. */
 	readonly atEndOfTurn?: ((run: () => void) => void) | undefined;

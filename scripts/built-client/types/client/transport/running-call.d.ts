@@ -71,6 +71,8 @@ export interface Running extends FailureCounts {
 	isHurried: boolean;
 	/** A proxy has failed the batch of the first attempt, which says little about the call alone. */
 	hasLostBatch: boolean;
+	/** The runtime may repeat the current attempt unseen, so no error proves that it was never sent. */
+	mayBeResent: boolean;
 	/** An attempt of a write ended with an unknown outcome. */
 	isUncertain: boolean;
 	/** The start of the first such attempt, or else of the last one. */

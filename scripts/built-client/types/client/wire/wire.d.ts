@@ -23,6 +23,8 @@ export interface OutgoingBody {
 export interface WireRequest {
 	readonly method: "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
 	readonly path: string;
+	/** For a request whose path does not name its bucket. */
+	readonly bucket?: string;
 	readonly query?: Query;
 	readonly headers?: HeaderFields;
 	readonly body?: Uint8Array | string | OutgoingBody | undefined;
@@ -34,6 +36,8 @@ export interface WireRequest {
 	readonly sentMs?: number | undefined;
 	/** It is not retried. */
 	readonly isOnce?: boolean;
+	/** Is called before a retry that follows an attempt with an unknown outcome. */
+	readonly onUncertain?: () => void;
 }
 /**
 * The path of a bucket. An invalid name would address another path: `b/k` a key, `..` whatever lies
