@@ -1,9 +1,19 @@
 /** Mistakes in the deletion by prefix. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const file = "cluster/whole-buckets/deletion/deletion-run.ts";
 
 export const PREFIX_DELETIONS: readonly PlantedBug[] = [
+  bugOfTest(
+    "deletion-ignores-silent-fallback",
+    "A deletion by prefix is done although a node that is down may hold hints for its keys.",
+    [
+      "simulator/outages/undelivered-hints.test.ts",
+      "a deletion fails while a fallback node is down, whose hints bring a key back",
+    ],
+    ["cluster/whole-buckets/deletion/undelivered-hints", "silent ??= holder;", "void holder;"],
+  ),
   {
     name: "deletion-cursor-saved-early",
     what: "A deletion by prefix saves its cursor before the keys of the page are deleted.",

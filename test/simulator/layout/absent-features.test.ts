@@ -82,7 +82,9 @@ test("counters, large values, caches and a deletion by prefix are right after an
   // The sweep would free the chunks after gc-delay, and the collector the tombstones.
   cluster.world.run(12_000);
   const job = cluster.json(NEAR, begun.headers.get("Location")!);
-  expect(job).toMatchObject({ state: "done", deleted: KEYS.length });
+  // The absent member may hold hints.
+  const problem = expect.stringContaining("does not respond");
+  expect(job).toMatchObject({ state: "failed", problem, deleted: KEYS.length });
 
   comeBack(cluster);
   expectEach(each(cluster, AWAY, "PATCH b/count-", "ALL", INCREMENT), 200);

@@ -26,9 +26,9 @@ function withHiddenKey(hintReplayDelayMs: string): SimCluster {
 const keysOf = (cluster: SimCluster): string[] =>
   cluster.json<{ keys: { key: string }[] }>(0, "/v1/kv/b").keys.map(({ key }) => key);
 
-function deleteAll(cluster: SimCluster): object {
-  const { headers } = cluster.request(0, "/v1/deletions/b?all=1", { method: "POST" });
-  const job = () => cluster.json<{ state: string }>(0, headers.get("Location")!);
+function deleteAll(cluster: SimCluster, query = "b?all=1", node = 0): object {
+  const { headers } = cluster.request(node, `/v1/deletions/${query}`, { method: "POST" });
+  const job = () => cluster.json<{ state: string }>(node, headers.get("Location")!);
   cluster.waitFor("the job ends", () => job().state !== "running", 30_000);
   return job();
 }
@@ -59,4 +59,39 @@ test("if the hints stay, a backup warns, and a deletion does what it can and fai
   expect(saved.stderr).toContain("the backup may lack writes");
   expect(deleteAll(cluster)).toMatchObject({ state: "failed", problem });
   expect(keysOf(cluster)).not.toContain("seen");
+});
+
+test("a deletion fails while a fallback node is down, whose hints bring a key back", () => {
+  const cluster = new SimCluster("down", { nodes: 4 }).form();
+  const owners = cluster.ownersOf("b", "hidden");
+  const fallback = cluster.present.find((index) => !owners.includes(index))!;
+  const swap = (down: readonly number[], up: readonly number[]): void => {
+    for (const index of down) cluster.crash(index);
+    for (const index of up) cluster.restart(index);
+    cluster.world.run(60_000);
+  };
+  swap(owners, []);
+  expectStatus(cluster, fallback, "PUT kv/b/hidden?consistency=ONE", 200, "v");
+  swap([fallback], owners);
+  const job = deleteAll(cluster, "b?prefix=hid", owners[0]);
+  swap([], [fallback]);
+  expect(keysOf(cluster)).toEqual(["hidden"]);
+  const problem = expect.stringContaining(`node "${cluster.names[fallback]}" does not respond`);
+  expect(job).toMatchObject({ state: "failed", problem });
+  expect(deleteAll(cluster)).toMatchObject({ state: "done", deleted: 1 });
+});
+
+test("a silent node fails a deletion only if it is a fallback node of its keys", () => {
+  const cluster = new SimCluster("group", { nodes: 4 }).form();
+  const [first, second] = cluster.ownersOf("g:grouped", "a/1") as [number, number];
+  const init = { method: "PUT", headers: { "Content-Type": "application/json" } };
+  for (const [bucket, body] of Object.entries({ wide: '{"n":4}', strong: '{"strong":true}' }))
+    expect(cluster.request(0, `/v1/buckets/${bucket}`, { ...init, body }).status).toBe(200);
+  cluster.world.run(20_000);
+  expectStatus(cluster, 0, "PUT kv/g:grouped/a/1", 200, "v");
+  cluster.crash(second);
+  cluster.world.run(20_000);
+  for (const query of ["g:grouped?prefix=a/", "wide?all=1", "strong?all=1"])
+    expect(deleteAll(cluster, query, first)).toMatchObject({ state: "done" });
+  expect(deleteAll(cluster, "g:grouped?prefix=a", first)).toMatchObject({ state: "failed" });
 });

@@ -12,7 +12,7 @@
  *   so it does not replace a write that comes between the two.
  * - Pages include deleted keys. A deletion that a crash has interrupted may have reached one replica only, and the
  *   read after the restart completes it by read repair.
- * - A job is `done` only if every page was complete, no key has failed, and no known hint could hide a key.
+ * - A job is `done` only if every page was complete, no key has failed, and no hint could hide a key.
  * - A job never outlasts a read-only period of its bucket, in which an operator may restore the keys.
  */
 import { concatBytes } from "../../../base/bytes.ts";
@@ -178,12 +178,17 @@ export class DeletionRun {
     return [...groups.values()].flat();
   }
 
-  /** If the hints stay, the job deletes the keys that it can list, and ends as `failed`. */
+  /** If hints may still be waiting, the job deletes the keys that it can list, and ends as `failed`. */
   async #waitForHints(): Promise<void> {
     const { node } = this.#parts;
     const job = this.#job;
     const check = (): Promise<void> =>
-      expectHintsDelivered(node, node.buckets.served(job.bucket), wallMsOfHlc(job.startHlc));
+      expectHintsDelivered(
+        node,
+        node.buckets.served(job.bucket),
+        job.prefix,
+        wallMsOfHlc(job.startHlc),
+      );
     const left = await this.#withRetries([job.cursor], check, DELETION_HINT_CHECKS_MAX);
     if (left.length > 0 && this.#interruption === undefined)
       job.problem = this.#lastProblem.slice(0, PROBLEM_CHARACTERS_MAX);

@@ -1,26 +1,32 @@
 /**
  * Finds hints that may hide a key from a listing. A sloppy quorum counts a hint in place of its target, so a majority
  * of the replicas has every acknowledged write only if no hint is waiting for any of them. A returning replica gets its
- * hints before it serves, but one that had a full disk serves throughout. The hints on a node that does not respond
- * stay unnoticed.
+ * hints before it serves, but one that had a full disk serves throughout. A node that does not respond may hold such
+ * hints if it can be a fallback node of the keys, as every member can that is not their replica.
  */
+import { prefixSuccessor } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
+import { isWithinGroup } from "../../../ring/partition.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
 import type { StatusReply } from "../../peers/peer-messages.ts";
 import { isExpected } from "../../peers/topics.ts";
 
-type NodeParts = NodeWith<"id" | "cluster" | "data" | "view">;
+type NodeParts = NodeWith<"id" | "buckets" | "cluster" | "data" | "view">;
 
 const QUESTIONS_IN_FLIGHT_MAX = 64;
 const STATUS_TIMEOUT_MS = 1000;
 
-/** Throws `unavailable` while a hint that was stored up to `wallMs`, of any bucket, waits for a serving node. */
+/**
+ * Throws `unavailable` while a hint that was stored up to `wallMs`, of any bucket, waits for a serving node, or while a
+ * fallback node of the keys under `prefix` does not respond.
+ */
 export async function expectHintsDelivered(
   node: NodeParts,
   bucket: Bucket,
+  prefix: Uint8Array,
   wallMs: number,
 ): Promise<void> {
   const { view } = node;
@@ -28,11 +34,20 @@ export async function expectHintsDelivered(
   const hasFallbackNodes = members.length > view.effectiveN(view.copiesOf(bucket));
   if (!bucket.kind.mergesVersions || !hasFallbackNodes) return;
   let target: NodeId | undefined;
+  let silent: NodeId | undefined;
   await forEachConcurrently(QUESTIONS_IN_FLIGHT_MAX, members, async (holder) => {
-    for (const held of await hintsAt(node, holder))
+    const hints = await hintsAt(node, holder);
+    if (hints === undefined && isFallbackNode(node, holder, bucket, prefix)) silent ??= holder;
+    for (const held of hints ?? [])
       if (held.count > 0 && held.oldestMs <= wallMs && node.view.isServing(held.target))
         target ??= held.target;
   });
+  if (silent !== undefined)
+    throw new HutchError(
+      "unavailable",
+      `Cannot be sure to list all keys: node "${view.nameOf(silent)}" does not respond, and may hold hints for ` +
+        "them; start a new deletion when it is back or removed",
+    );
   if (target === undefined) return;
   throw new HutchError(
     "unavailable",
@@ -41,9 +56,28 @@ export async function expectHintsDelivered(
   );
 }
 
-async function hintsAt(node: NodeParts, holder: NodeId): Promise<StatusReply["hints"]> {
+/** A removed member never delivers its hints. */
+function isFallbackNode(
+  { buckets, view }: NodeParts,
+  member: NodeId,
+  bucket: Bucket,
+  prefix: Uint8Array,
+): boolean {
+  if (view.state.removed.has(member)) return false;
+  const copies = view.copiesOf(bucket);
+  const isOutside = (partition: number): boolean =>
+    view.ownerSets(partition, copies).some((owners) => !owners.includes(member));
+  if (isWithinGroup(bucket.prefix, prefix, prefixSuccessor(prefix)))
+    return isOutside(buckets.placeOf(bucket, prefix).partition);
+  for (let partition = 0; partition < view.layout.q; partition++)
+    if (isOutside(partition)) return true;
+  return false;
+}
+
+/** `undefined` if the holder does not respond. */
+async function hintsAt(node: NodeParts, holder: NodeId): Promise<StatusReply["hints"] | undefined> {
   if (holder === node.id) return (await node.data.status()).hints;
-  if (!node.view.isUp(holder)) return [];
+  if (!node.view.isUp(holder)) return undefined;
   try {
     const reply = await node.cluster.relay.call(
       holder,
@@ -51,9 +85,9 @@ async function hintsAt(node: NodeParts, holder: NodeId): Promise<StatusReply["hi
       STATUS_TIMEOUT_MS,
       "client",
     );
-    return reply.kind === "status" ? reply.hints : [];
+    return reply.kind === "status" ? reply.hints : undefined;
   } catch (thrown) {
-    if (isExpected(thrown)) return [];
+    if (isExpected(thrown)) return undefined;
     throw thrown;
   }
 }
