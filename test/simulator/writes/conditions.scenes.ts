@@ -1,5 +1,7 @@
 /** Two conditional writes meet in a network partition, and both are retried (docs/decisions/writes.md#rival-writes). */
 import { deepStrictEqual as same, ok } from "node:assert";
+import { Prng } from "../../../src/base/prng.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
 import type { WriteRequest } from "../../../src/quorum/operation.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 import {
@@ -166,6 +168,75 @@ export const CONDITION_SCENES: Record<string, () => void> = {
   },
 };
 
+const UPDATERS = 4;
+const RETRIES_MAX = 30;
+const RETRY_MS = 500;
+const FAULT_COUNT = 3;
+
+/** Reads and replaces one value through any node, and notes the version that each success has replaced. */
+async function keepUpdating(
+  sim: SimCluster,
+  prng: Prng,
+  replaced: string[],
+  isOver: () => boolean,
+) {
+  const send = async (init?: RequestInit) => {
+    const heard = await sim.send(prng.pick(sim.present), "/v1/kv/demo/k", init);
+    if (typeof heard !== "string" && heard.status < 500) return heard;
+    await new Promise<void>((resolve) => sim.after(RETRY_MS, resolve));
+    return undefined;
+  };
+  while (!isOver()) {
+    const read = await send();
+    if (read === undefined) continue;
+    const etag = read.headers.get("ETag");
+    const body = `${prng.u32()}`;
+    const headers = {
+      "Idempotency-Key": body,
+      ...(read.status === 404
+        ? { "If-None-Match": "*" }
+        : { "If-Match": etag!, "X-Causal-Context": read.headers.get("X-Causal-Context")! }),
+    };
+    for (let attempt = 0; attempt <= RETRIES_MAX; attempt++) {
+      const mark = attempt === 0 && { "X-Attempt": "first" };
+      const written = await send({ method: "PUT", body, headers: { ...headers, ...mark } });
+      if (written === undefined) continue;
+      if (written.status < 300) replaced.push(read.status === 404 ? "no version" : etag!);
+      break;
+    }
+  }
+}
+
+/** Updates of one value, on three nodes or five, during partitions and crashes. Returns what is wrong, or "". */
+export function runRivalUpdates(seed: number): string {
+  const prng = new Prng(`rivals/${seed}`);
+  const sim = new SimCluster(`rivals/${seed}`, { nodes: seed % 2 === 0 ? 3 : 5 }).form();
+  sim.world.network.distanceMs = 20;
+  const replaced: string[] = [];
+  let isOver = false;
+  const updaters = Array.from({ length: UPDATERS }, (_, at) =>
+    keepUpdating(sim, prng.fork(`${at}`), replaced, () => isOver),
+  );
+  for (let fault = 0; fault < FAULT_COUNT; fault++) {
+    sim.world.run(prng.between(2000, 6000));
+    const victim = sim.ownersOf("demo", "k")[prng.pick([0, 0, 0, 1, 2])];
+    const isCrash = prng.chance(0.25);
+    const others = sim.present.filter((index) => index !== victim && prng.chance(0.2));
+    if (isCrash) sim.powerLoss(victim);
+    else sim.cutOff([victim, ...others]);
+    sim.world.run(prng.between(500, 9000));
+    if (isCrash) sim.restart(victim);
+    sim.heal();
+    sim.waitFor("the node runs", () => sim.isStarted(victim), 20_000);
+  }
+  isOver = true;
+  sim.world.runUntil(Promise.all(updaters), 120_000);
+  const twice = replaced.find((etag, at) => replaced.indexOf(etag) < at);
+  if (twice !== undefined) return `two updates have replaced ${twice}`;
+  return replaced.length < FAULT_COUNT ? "too few updates have succeeded" : sim.failures.join("\n");
+}
+
 export const NAMED_SCENES: Scenes = {
+  "rival updates": (seed) => runRivalUpdates(seed),
   conditions: scenariosOf(Object.entries(CONDITION_SCENES)),
 };
