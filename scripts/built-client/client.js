@@ -4610,8 +4610,8 @@ class Attempts {
     const send = () => (outgoing ?? platform).send(addressOf(node.url, request), init);
     return own || (call.isSmall && (!isHedge || pool.size === 1) ? inRoom(platform, send) : send());
   }
-  #headers({ call, request, isChosen, failedCount }, budgetMs) {
-    const isFirst = failedCount === 0 && request.hasNewKey && !request.mayHaveRun;
+  #headers({ call, request, isChosen, isUncertain }, budgetMs) {
+    const isFirst = request.hasNewKey && !isUncertain;
     const { token } = this;
     const mustTell = isChosen || call.lane !== undefined;
     const isTold = budgetMs < (mustTell ? Infinity : NODE_TIMEOUT_MS);

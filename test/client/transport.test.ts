@@ -59,6 +59,14 @@ describe("retries", () => {
     expect(marks).toEqual(["first", null, null, null, "first"]);
   });
 
+  test("an increment is still the first attempt after a refused connection", async () => {
+    const { world, bucket } = clientOf(({ url }) =>
+      url.startsWith(A) ? refuse() : reply(200, "1"),
+    );
+    await world.run(bucket.patch("k", { increment: 1 }));
+    expect(world.sent.map(({ headers }) => headers.get("X-Attempt"))).toEqual(["first", "first"]);
+  });
+
   test("all attempts of a write carry one idempotency key, another write another one", async () => {
     const { world, bucket } = clientOf((_, count) => (count < 3 ? cut() : reply(204, null)));
     await world.run(bucket.put("k", "v"));

@@ -121,7 +121,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["duration of a request without `X-Timeout`, not counting the time that an [expensive call waits](#where-a-request-waits)", `${duration(SETTINGS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
     ["`X-Timeout`", `${duration(SETTINGS.requestTimeoutMaxMs.default)} (\`request-timeout-max\`)`, problem("bad-timeout")],
     ["time in which a retry is recognised", duration(IDEMPOTENCY_WINDOW_MS), "the retry may be applied as a new write"],
-    ["unfinished or refused writes whose [claims](decisions/writes.md#claims) a node remembers", count(CLAIMED_WRITES_MAX), "the oldest are forgotten, and their retries may count twice"],
+    ["unfinished or refused writes whose [claims](decisions/writes.md#claims) a node remembers", count(CLAIMED_WRITES_MAX), "the oldest are forgotten, and retries then wait for the silent nodes that had begun them"],
     ["idle connection", `${duration(SETTINGS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
     ["URL and headers together", "16 KiB, a limit of Bun's HTTP server", "HTTP 431"],
     ["query parameters", String(http.queryParametersMax), BAD_REQUEST],

@@ -253,8 +253,9 @@ export class Attempts {
     return own || (call.isSmall && (!isHedge || pool.size === 1) ? inRoom(platform, send) : send());
   }
 
-  #headers({ call, request, isChosen, failedCount }: Running, budgetMs: number): HeaderFields {
-    const isFirst = failedCount === 0 && request.hasNewKey && !request.mayHaveRun;
+  #headers({ call, request, isChosen, isUncertain }: Running, budgetMs: number): HeaderFields {
+    // An attempt that was certainly not applied does not count, so a dead node in the pool holds up no increment.
+    const isFirst = request.hasNewKey && !isUncertain;
     const { token } = this;
     // A read without options may be served from the node's response cache.
     const mustTell = isChosen || call.lane !== undefined;
