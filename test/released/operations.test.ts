@@ -43,7 +43,13 @@ describe.each(releases)("release $name", ({ release }) => {
     cluster.waitFor("n1", job);
     expect(JSON.parse(cluster.ask("n1", job).text)).toMatchObject({ state: "running" });
     cluster.waitFor("n2", "/v1/cluster/layout", ({ passedOver }) => passedOver?.join() === "n3");
-    cluster.waitFor("n1", job, ({ state }) => state === "done");
+    // The member that is down may hold hints, so the job deletes all keys, but cannot end as done.
+    cluster.waitFor("n1", job, ({ state }) => state !== "running");
+    expect(JSON.parse(cluster.ask("n1", job).text)).toMatchObject({
+      state: "failed",
+      failed: 0,
+      problem: expect.stringContaining('node "n3" does not respond'),
+    });
     cluster.start("n3", "n3");
     for (const name of MEMBERS) {
       cluster.waitFor(name, "/v1/cluster/layout", ({ passedOver }) => passedOver === undefined);
