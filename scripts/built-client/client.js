@@ -4002,6 +4002,7 @@ async function readLoaded(response) {
 // src/client/operations/ensure.ts
 var ENSURE_ATTEMPTS_MAX = 6;
 var PAUSE_MS_MIN3 = 100;
+var KIND = ["strong", "conflicts", "consistency", "cache"];
 var EMPTIES = "another size or policy empties the cache";
 async function ensureBuckets(calls, buckets, options) {
   calls = calls.with({ awaitsNode: true });
@@ -4044,7 +4045,10 @@ class DeclaredBucket {
     let refusal;
     for (let attempt = 1;; attempt++) {
       try {
-        const differs = this.#differsFrom(await this.#send("GET"));
+        const actual = await this.#send("GET");
+        const differs = this.#differsFrom(actual);
+        if (!differs)
+          await this.#chooseKind(actual);
         if (!differs || !isSetting)
           return differs;
         if (this.isResizeRefused)
@@ -4064,6 +4068,15 @@ class DeclaredBucket {
       }
       await sleep(platform, platform.random() * PAUSE_MS_MIN3 * 2 ** attempt, this.#options.signal);
     }
+  }
+  async #chooseKind({ kindChosen, strong }) {
+    if (kindChosen !== false || strong || !KIND.some((name) => name in this.#declared))
+      return;
+    await this.#send("PATCH", '{"strong":false}').catch((thrown) => {
+      if (!(thrown instanceof RequestError) || thrown.status !== 403)
+        throw thrown;
+      this.#calls.platform.warn?.(`a Redis write may make bucket "${this.name}" strong; as an admin, run: ${this.command()}`);
+    });
   }
   async #send(method, body) {
     const json = body !== undefined && { headers: { "Content-Type": "application/json" }, body };

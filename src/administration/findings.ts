@@ -42,6 +42,7 @@ export const FINDING_CODES = [
   "value-nearly-full",
   "large-memos",
   "kind-change-in-doubt",
+  "redis-writes-refused",
   "strong-votes-blocked",
   "strong-votes-missing",
   "collection-held-up",
@@ -77,6 +78,7 @@ export const NOTE_CODES = [
   "dc-doubtful",
   "peer-authority-missing",
   "join-staged",
+  "redis-writes-refused",
 ] as const;
 
 /** What may be deliberate. It is no finding, because `hutch doctor` of every release exits with 1 for those. */

@@ -4,6 +4,7 @@ import { hostOfAddress, isEverywhere } from "../base/machine/this-machine.ts";
 import type { NodeConfig } from "../cluster/local/node/node-config.ts";
 import type { Config } from "../config.ts";
 import { formatAddress } from "../config/setting-kinds.ts";
+import { DEFAULT_DATABASES } from "../redis/connection/databases.ts";
 
 export function nodeConfigOf(config: Config, nodeId: Uint8Array): NodeConfig {
   const { dc, rack, host, weight } = config;
@@ -21,7 +22,13 @@ export function nodeConfigOf(config: Config, nodeId: Uint8Array): NodeConfig {
     replaces: config.replace,
     areJoinsApplied: config.joins === "apply",
     isDurable: config.fsync !== "os",
+    redisDatabases: config.redisPort === 0 ? [] : redisBucketsOf(config),
   };
+}
+
+/** Databases 0, 1, 2 and so on. */
+export function redisBucketsOf({ redisBuckets }: Config): readonly string[] {
+  return redisBuckets === "" ? DEFAULT_DATABASES : redisBuckets.split(",");
 }
 
 /** Where clients reach the node. A wildcard address would lead each client to its own machine. */

@@ -3,7 +3,7 @@ import type { Config } from "../config.ts";
 import type { HttpServices } from "../http/exchange/services.ts";
 import { CommandGate } from "../http/gate/command-gate.ts";
 import type { NodePorts } from "./node-ports.ts";
-import { DEFAULT_DATABASES } from "../redis/connection/databases.ts";
+import { redisBucketsOf } from "./node-config.ts";
 import type { CommandWorld } from "../redis/bucket-commands.ts";
 import type { RespNode } from "../redis/connection/resp-connection.ts";
 import { Keyspace } from "../redis/connection/keyspace.ts";
@@ -31,14 +31,15 @@ export function sharedAlone(ports: NodePorts): Shared {
 }
 
 export function respNodeOf(config: Config, services: HttpServices, cursors: ScanCursors): RespNode {
-  const { kv: store, clock, random, scripts, channels, access, readGuard: guard } = services;
+  const store = services.kv.redis;
+  const { clock, random, scripts, channels, access, readGuard: guard } = services;
   const { requestTimeoutMs: timeoutMs, redisKeyBytesMax: keyBytesMax, valueBytesMax } = config;
   const turnWork = TurnWork.of(clock);
   turnWork.memory = services.memory;
   turnWork.workMax = config.redisWorkMax;
   const limits = { timeoutMs, keyBytesMax, multiKey: config.redisMultiKey };
   const world = { store, clock, random, cursors, scripts, channels, guard, ...limits };
-  const buckets = config.redisBuckets === "" ? DEFAULT_DATABASES : config.redisBuckets.split(",");
+  const buckets = redisBucketsOf(config);
   return {
     world,
     openRuns: new OpenRuns(),

@@ -114,7 +114,7 @@ function rowOf(
   const json = JSON.stringify(record);
   if (json.length > lengthMax) return tooLarge(lengthMax);
   const row = { line, json, refusal: undefined };
-  return expiresAtMs === 0 ? row : { ...row, dumped: { expiresAtMs, isUnselected: false } };
+  return { ...row, dumped: { expiresAtMs, isUnselected: false } };
 }
 
 function textOf(text: string): string {

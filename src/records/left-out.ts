@@ -22,7 +22,7 @@ export class LeftOut {
 
 /** `Infinity` for a row without a valid instant. */
 function expiryOf({ dumped, json }: Row): number {
-  if (dumped !== undefined) return dumped.expiresAtMs;
+  if (dumped !== undefined) return dumped.expiresAtMs || Infinity;
   const { ttl, expiresAt } = attempt(HutchError, () => readMembers(json)) ?? {};
   const isInstant = ttl === undefined && expiresAt !== undefined;
   return (isInstant ? parseInstant(expiresAt) : undefined) ?? Infinity;

@@ -16,7 +16,7 @@ export interface Row {
   readonly refusal: HutchError | undefined;
   /** The key of a refused record, where it is known. */
   readonly refusedKey?: { readonly key?: string; readonly keyB64?: string };
-  /** Set for a key of a Redis dump that may be left out (`left-out.ts`). */
+  /** Set for a key of a Redis dump, which may be left out (`left-out.ts`). */
   readonly dumped?: { readonly expiresAtMs: number; readonly isUnselected: boolean };
 }
 

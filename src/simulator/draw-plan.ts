@@ -156,7 +156,9 @@ function drawKnobs(prng: Prng, outline: Outline, changes: readonly Change[]): Fl
     repairIntervalMs: prng.pick(["1s", "1s", "4s", "15s"]),
     ...(outline.collectsTombstones && {
       ...COLLECTING_KNOBS,
-      gcDelayMs: has("strong") || has("change kind") ? STRONG_GC_DELAY : `${GC_DELAY_MS / 1000}s`,
+      gcDelayMs: (["strong", "crdts", "change kind"] as const).some(has)
+        ? STRONG_GC_DELAY
+        : `${GC_DELAY_MS / 1000}s`,
       hintWindowMs: prng.pick(["3s", "3s", "0"]),
     }),
     ...(outline.isLong && { passOverAfterMs: prng.pick(["2s", "5m"]) }),

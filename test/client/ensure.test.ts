@@ -127,6 +127,15 @@ describe("on three nodes", () => {
     expect(refusal.message).toMatch(/"c1".*empties.*\n.*"c2".*empties.*\n.*"one" differs too: /);
   });
 
+  test("a declared default kind is a choice, which no Redis write changes", async () => {
+    expect(await app.ensure({ unchosen: { strong: false } })).toEqual([]);
+    expect(await admin.ensure({ chosen: { conflicts: "siblings" }, open: { ttl: 0 } })).toEqual([]);
+    for (const name of ["unchosen", "chosen", "open"])
+      expect(await admin.json(`/v1/buckets/${name}`)).toMatchObject({
+        kindChosen: name === "chosen",
+      });
+  });
+
   test("a switch in words is set once", async () => {
     const buckets = { worded: { strong: "true", readOnly: "no" } } as never;
     expect(await admin.ensure(buckets)).toEqual(["worded"]);

@@ -234,7 +234,9 @@ test("a dump of Redis: every kind, long and short, as its commands would have ma
   expect(await ask("ZSCORE", "large-scores", "m7")).toBe("7.25");
 });
 
-const [COPY_OF_DUMP, COPY_OF_BUCKET] = textsIn("sh").filter((text) => text.includes("--strong"));
+const [COPY_OF_DUMP, COPY_OF_BUCKET] = textsIn("sh").filter((text) =>
+  text.includes("hutch import"),
+);
 
 /** The type, the bytes and the expiry of each key. */
 async function entriesOf(url, bucket) {
@@ -252,6 +254,7 @@ test("a dump of Redis is copied into a strong bucket, and its stream is named", 
     expect.stringContaining('"events" is a stream'),
     "imported 14, failed 1",
   ]);
+  await run("hutch buckets set ordinary --strong false");
   await run("hutch import ordinary dump.rdb");
   const entries = await entriesOf(node.url, "app");
   expect([entries.length, await isStrong(node.url, "app")]).toEqual([14, true]);
@@ -264,6 +267,7 @@ test("an ordinary bucket is copied into a strong one, which becomes database 0, 
   const ask = async (...words) =>
     (await fetch(`${own.url}/redis/app`, { method: "POST", body: JSON.stringify(words) })).json();
   try {
+    await run("hutch buckets set app --strong false", own.url);
     await run("hutch import app dump.rdb", own.url);
     await fetch(own.key("app", "bytes"), { method: "PUT", body: new Uint8Array([0, 0xff]) });
     await fetch(own.key("app", "crdt"), { method: "PATCH", body: '{"increment":4}' });
@@ -291,7 +295,7 @@ test("an ordinary bucket is copied into a strong one, which becomes database 0, 
     expect(await entriesOf(own.url, "app")).toEqual([]);
     expect(await redis.incr("number")).toBe(-69_998);
     redis.close();
-    for (const refused of ["app --strong true", "app-strong --read-only true", "app-strong --n 2"])
+    for (const refused of ["app --strong true", "app-strong --n 2"])
       expect((await run(`hutch buckets set ${refused}`, own.url))[0]).toBe(78);
   } finally {
     await own.end("SIGKILL");

@@ -63,7 +63,7 @@ const SOUND = list(
   count(2),
 );
 const EVIDENCE: EnduranceEvidence = {
-  redis: { "redis-ordinary": SOUND, "redis-strong": SOUND },
+  redis: { "redis-ordinary": SOUND, "redis-default": SOUND },
   strangeReplies: [],
   faults: [{ fromMs: FAULT_MS, toMs: FAULT_MS }],
   samples: [SAMPLE, SAMPLE, SAMPLE],
@@ -76,7 +76,7 @@ function found(more: Partial<EnduranceEvidence>): string[] {
 }
 
 const ordinary = (calls: KeyCalls) => ({ redis: { ...EVIDENCE.redis, "redis-ordinary": calls } });
-const strong = (calls: KeyCalls) => ({ redis: { ...EVIDENCE.redis, "redis-strong": calls } });
+const strong = (calls: KeyCalls) => ({ redis: { ...EVIDENCE.redis, "redis-default": calls } });
 
 describe("judgeEndurance()", () => {
   test("accepts commands of unknown outcome, whether or not they took effect", () => {

@@ -22,14 +22,44 @@ export const BUCKETS: readonly PlantedBug[] = [
   }),
   bug("fence-lets-writes-through", "kind changes", "A fenced bucket takes client writes.", {
     file: "cluster/keys/request/request-gate.ts",
-    find: "node.buckets.fences.expectWritable(bucketName);\n    const bucket = node.buckets.served(bucketName);\n    // A default",
-    replace: "const bucket = node.buckets.served(bucketName);\n    // A default",
+    find: "node.buckets.fences.expectWritable(bucketName);\n    const bucket = node.buckets.served(bucketName);\n    const request",
+    replace: "const bucket = node.buckets.served(bucketName);\n    const request",
   }),
   bugOfTest(
     "old-default-blames-client",
     "A write without a level gets HTTP 400 if its bucket has just become strong.",
     ["cluster/local/buckets/kind-change.test.ts", "may be retried"],
     ["cluster/keys/request/request-gate", "request.consistency.isDefault &&", "false &&"],
+  ),
+  bug(
+    "redis-bucket-stays-ordinary",
+    "first Redis write: gossipIsLost",
+    "A Redis write leaves the kind as it is.",
+    {
+      file: "cluster/whole-buckets/bucket-changes/automatic-kind.ts",
+      find: "if (!this.#isUnchosen(name) || this.isPending) return true;",
+      replace: 'if (name !== "") return true;',
+    },
+  ),
+  bug(
+    "command-fails-at-fence",
+    "first Redis write: allNodesBeginAtOnce",
+    "A command that meets the change is refused.",
+    {
+      file: "cluster/interface/clients/redis-databases.ts",
+      find: "if (!isKindChanging(thrown) || isOver) throw thrown;",
+      replace: "if (isKindChanging(thrown) || !isOver) throw thrown;",
+    },
+  ),
+  bug(
+    "first-write-falls-back",
+    "first Redis write: nodeIsDown",
+    "Beside a node that is down, the bucket stays ordinary.",
+    {
+      file: "cluster/whole-buckets/bucket-changes/automatic-kind.ts",
+      find: "if (!this.#isUnchosen(name) || this.isPending) return true;",
+      replace: "if (!this.#isUnchosen(name) || this.#node.view.down.length > 0) return true;",
+    },
   ),
   bug("vote-expires", "kind changes", "A voter lifts its fence without knowing the outcome.", {
     file: "cluster/whole-buckets/bucket-changes/kind-voter.ts",

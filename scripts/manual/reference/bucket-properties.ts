@@ -47,6 +47,11 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
     SWITCH,
     "Makes each key [linearizable](strong.md). [Changing it](kinds-of-bucket.md#change-the-kind) needs an empty bucket.",
   ],
+  kindChosen: [
+    "hutch buckets show --json",
+    SWITCH,
+    "Whether someone has [chosen the kind](from-redis.md#choose-a-bucket). If not, the first Redis write makes the bucket strong. Send it only with the other properties of a GET or a backup, whose default values are otherwise a choice.",
+  ],
   cache: [
     "--cache, --cache-policy",
     '`null`, or `{"bytesMax": …, "policy": …}`',
@@ -103,12 +108,13 @@ const POLICIES: Readonly<Record<CachePolicy, string>> = {
   "no-eviction": `no key; the write is ${problem("cache-full")}`,
 };
 
-const INTRO = `A bucket exists as soon as a key is written to it, and has the defaults below. \`hutch buckets set NAME\` and [\`PATCH /v1/buckets/NAME\`](rest.md#buckets) change the named properties for the whole cluster. \`PUT\` also resets the others to their defaults, and is refused if it omits the \`links\` or \`readOnly\` that a bucket has.`;
+const INTRO = `A bucket exists as soon as a key is written to it, and has the defaults below. \`hutch buckets set NAME\` and [\`PATCH /v1/buckets/NAME\`](rest.md#buckets) change the named properties for the whole cluster. \`PUT\` also resets the others to their defaults, and is refused if it omits the \`links\` or \`readOnly\` that a bucket has. One that names no kind keeps \`"strong": false\`, and the \`strong\` that a Redis write has set.`;
 
 const COMBINATIONS = `These combinations are ${problem("bad-property")}:
 
 - \`strong\` or \`expiryEvents\` with \`cache\`
-- \`strong\` or \`cache\` with \`links\` or \`readOnly\`
+- \`strong\` or \`cache\` with \`links\`
+- \`cache\` with \`readOnly\`
 - \`valueBytesMax\` above ${size(WHOLE_VALUE_BYTES_MAX)} with \`cache\`, \`links\` or \`readOnly\`
 - a \`consistency\` that needs more replicas than \`n\`, or has \`sloppy=?1\` with \`strict\`
 - \`cache\` with an \`n\` other than 1, or with more memory than the other caches leave of the setting \`cache-bytes\`
@@ -120,7 +126,7 @@ export function bucketPropertiesPage(): string {
   const rows = Object.entries(PROPERTIES).map(([name, [command, values, meaning]]) => {
     const value =
       DEFAULT_BUCKET_PROPERTIES[name as keyof BucketProperties] ??
-      { quotaBytes: 0, expiryEvents: false }[name] ??
+      { quotaBytes: 0, expiryEvents: false, kindChosen: false }[name] ??
       null;
     return [code(name), code(command), code(JSON.stringify(value)), values, meaning];
   });

@@ -112,6 +112,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   Buckets: [
     ["bucket name", code(BUCKET_NAME.source), problem("bad-bucket")],
     ["buckets with properties other than the defaults", count(buckets.CONFIGURED_BUCKETS_MAX), problem("too-many-buckets")],
+    ["buckets with such properties, before a first Redis write [makes one strong](from-redis.md#choose-a-bucket)", count(buckets.AUTOMATIC_BUCKETS_MAX), problem("too-many-buckets")],
     ["buckets in `GET /v1/buckets`", count(buckets.LISTED_BUCKETS_MAX), "a further bucket works, but only `?complete=1` and backups list it"],
     ["buckets in `hutch_bucket_keys` and `hutch_bucket_bytes`", count(METERED_BUCKETS_MAX), "the smaller buckets are left out"],
     ["bucket deletions within `gc-delay`", count(buckets.DELETED_BUCKETS_MAX), problem("too-many-buckets")],

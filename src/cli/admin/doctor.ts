@@ -1,5 +1,6 @@
 /** `hutch doctor`: what is wrong with a cluster and what to do, and with `--out` a report for a bug report. */
 import type { Finding, FindingsReport } from "../../administration/findings.ts";
+import type { Client } from "../../client/client.ts";
 import { connect, ANSWER_TIMEOUT_MS, urlsFrom } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import type { Options } from "../console/option-values.ts";
@@ -7,6 +8,7 @@ import { clustersAmong } from "../console/same-cluster.ts";
 import { printAnswer } from "../console/screen.ts";
 import { counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
+import { findingBeforeUpgrade } from "../console/unchosen-buckets.ts";
 import { writeReport } from "./doctor-report.ts";
 import { askFindings, doctorLines } from "./finding-lines.ts";
 
@@ -29,7 +31,7 @@ export async function doctor(options: Options): Promise<void> {
 async function reportOf(options: Options): Promise<FindingsReport> {
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const clusters = await clustersAmong(urlsFrom(options), options);
-  if (clusters === "") return askFindings(client);
+  if (clusters === "") return withUpgradeFinding(client, await askFindings(client));
   const finding = addressesDiffer(clusters);
   const report = await askFindings(client).catch((thrown: unknown) => {
     // The token may be that of the other cluster.
@@ -37,6 +39,15 @@ async function reportOf(options: Options): Promise<FindingsReport> {
     throw thrown;
   });
   return { ...report, findings: [finding, ...report.findings] };
+}
+
+/** The responding node may be one that does not know this finding. */
+async function withUpgradeFinding(client: Client, report: FindingsReport): Promise<FindingsReport> {
+  const { findings, versions } = report;
+  const hasOlderNode = versions.some(({ version }) => Bun.semver.satisfies(version, "<0.12.0"));
+  if (!hasOlderNode || findings.some(({ code }) => code === "redis-writes-refused")) return report;
+  const finding = await findingBeforeUpgrade(client);
+  return finding === undefined ? report : { ...report, findings: [...findings, finding] };
 }
 
 function addressesDiffer(clusters: string): Finding {

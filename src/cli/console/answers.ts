@@ -59,3 +59,9 @@ export async function ask<Path extends keyof Answers>(
 ): Promise<Answers[Path]> {
   return (await client.json(path)) as Answers[Path];
 }
+
+/** Whether the bucket has a key or a tombstone. */
+export async function isUsed(client: Client, bucket: string): Promise<boolean> {
+  for await (const _ of await client.export(bucket)) return true;
+  return false;
+}

@@ -81,12 +81,6 @@ export async function* exportedLines(
   }
 }
 
-/** Whether the bucket has a key or a tombstone. */
-export async function isUsed(client: Client, bucket: string): Promise<boolean> {
-  for await (const _ of await client.export(bucket)) return true;
-  return false;
-}
-
 const KEY_START = utf8('{"key":"');
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;

@@ -8,12 +8,12 @@ export function importRequest(
   bucket: string,
   mode: string | undefined,
   texts: readonly string[],
-  idempotencyKey?: string,
+  { idempotencyKey, isFromRedis }: { idempotencyKey?: string; isFromRedis?: boolean },
 ): WireRequest {
   return {
     method: "POST",
     path: bucketPath("import", bucket),
-    query: { mode, counts: 1 },
+    query: { mode, counts: 1, redis: isFromRedis === true ? 1 : undefined },
     headers: { "Content-Type": "application/x-ndjson", "Idempotency-Key": idempotencyKey },
     body: `${texts.join("\n")}\n`,
   };

@@ -51,7 +51,13 @@ const DUMP_NAME = /\.rdb(?:\.gz)?$/i;
  * They would meet all further records too. `forbidden` and `cache-full` are not among them: a token may cover only
  * some keys, and a full cache may take a smaller record, or one on another node.
  */
-const BUCKET_REFUSALS: readonly string[] = ["read-only", "quota-exceeded", "disk-full"];
+const BUCKET_REFUSALS: readonly string[] = [
+  "read-only",
+  "quota-exceeded",
+  "disk-full",
+  "kind-not-chosen",
+  "too-many-buckets",
+];
 
 export async function importFile(bucket: string, file: string, options: Options): Promise<void> {
   checkBucket(bucket);
@@ -257,7 +263,9 @@ class ImportSink implements Sink<ImportLine> {
   async post(client: Client, lines: readonly ImportLine[]): Promise<PageAnswer> {
     if (!lines.some(({ isIncrement }) => isIncrement)) {
       const texts = lines.map(({ row }) => row.json);
-      return client.exchange(importRequest(this.#bucket, this.#mode, texts), readPageAnswer);
+      const isFromRedis = lines.some(({ row }) => row.dumped !== undefined);
+      const request = importRequest(this.#bucket, this.#mode, texts, { isFromRedis });
+      return client.exchange(request, readPageAnswer);
     }
     this.#hasIncrements = true;
     return this.#increments.post(client, lines, (unsettled) => {

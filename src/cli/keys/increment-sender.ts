@@ -69,7 +69,9 @@ export class IncrementSender {
     if (this.#isInDoubt && Date.now() >= page.untilMs) throw unknownOutcome(lines);
     const texts: string[] = [];
     for (const { record, row } of lines) texts[record - page.firstRecord] = row.json;
-    const request = importRequest(this.#bucket, this.#mode, texts, page.idempotencyKey);
+    const request = importRequest(this.#bucket, this.#mode, texts, {
+      idempotencyKey: page.idempotencyKey,
+    });
     save(page);
     try {
       // The client must not move on to another address by itself, which would hide a lost response.
@@ -89,7 +91,7 @@ export class IncrementSender {
     const idempotencyKey = crypto.randomUUID();
     // A cache ignores the key, and so does a node of 0.11.0 or earlier. An empty import shows both.
     this.#recognisesKeys ??= await client.exchange(
-      importRequest(this.#bucket, this.#mode, [], idempotencyKey),
+      importRequest(this.#bucket, this.#mode, [], { idempotencyKey }),
       async (response) => {
         await readJson(response);
         return !response.headers.get("X-Ignored")?.includes("idempotency-key");

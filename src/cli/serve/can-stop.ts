@@ -1,5 +1,6 @@
 /** `hutch health --can-stop`: whether every partition keeps its quorums without a node. */
 import type { StopVerdict } from "../../administration/transfers.ts";
+import { AFTER_UPGRADE, unchosenFinding } from "../../administration/unchosen-kind.ts";
 import { HutchError } from "../../base/errors.ts";
 import { fewNames } from "../../base/text/uncounted.ts";
 import type { Client } from "../../client/client.ts";
@@ -7,7 +8,8 @@ import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { counted } from "../console/table.ts";
-import { print, visible } from "../console/terminal.ts";
+import { note, print, visible } from "../console/terminal.ts";
+import { findingBeforeUpgrade } from "../console/unchosen-buckets.ts";
 
 /** Throws `unavailable` if the node has to keep running. */
 export async function canStop(options: Options): Promise<void> {
@@ -15,13 +17,22 @@ export async function canStop(options: Options): Promise<void> {
   const client = connect({ ...options, url: urlsFrom(options)[0] }, ANSWER_TIMEOUT_MS);
   const named = options["node"] === undefined ? undefined : String(options["node"]);
   const query = named === undefined ? "" : `?nodes=${encodeURIComponent(named)}`;
+  let refused: readonly string[] | undefined;
   try {
     // The OpenAPI document defines the response.
-    report((await client.json(`/v1/cluster/can-stop${query}`)) as StopVerdict);
+    const verdict = (await client.json(`/v1/cluster/can-stop${query}`)) as StopVerdict;
+    report(verdict);
+    refused = verdict.refusedDatabases;
   } catch (thrown) {
     if (!(thrown instanceof HutchError) || thrown.code !== "no-such-route") throw thrown;
     await checkEarlierRelease(client, named ?? (await client.nodeName()));
   }
+  if (refused?.length === 0) return;
+  const finding = refused
+    ? unchosenFinding(refused, AFTER_UPGRADE)
+    : await findingBeforeUpgrade(client);
+  if (finding !== undefined)
+    note(`hutch: warning: ${visible(`${finding.message} ${finding.remedy}`)}`);
 }
 
 function report(verdict: StopVerdict): void {

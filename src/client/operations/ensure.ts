@@ -7,6 +7,8 @@
  * - A bucket that already has its properties is only read, so the role `read` is enough then.
  * - The error for one bucket also names all others that still differ, so that one failed start shows all that is to do.
  * - A property that is not declared keeps its value.
+ * - A declared kind is set even if it is the default, so that no Redis write changes it. Without the role
+ *   `admin`, it warns.
  * - Concurrent calls with the same declaration send the same idempotent request, and a call that loses the race
  *   succeeds when it reads the winner's result.
  * - A property that the node does not show counts as different. The node then sets it, or refuses it as unknown.
@@ -23,6 +25,8 @@ import { bucketPath } from "../wire/wire.ts";
 
 const ENSURE_ATTEMPTS_MAX = 6;
 const PAUSE_MS_MIN = 100;
+/** The properties by which an ordinary bucket is chosen. */
+const KIND = ["strong", "conflicts", "consistency", "cache"];
 const EMPTIES = "another size or policy empties the cache";
 
 type Properties = Readonly<Record<string, unknown>>;
@@ -78,7 +82,9 @@ class DeclaredBucket {
     let refusal: RequestError | undefined;
     for (let attempt = 1; ; attempt++) {
       try {
-        const differs = this.#differsFrom(await this.#send("GET"));
+        const actual = await this.#send("GET");
+        const differs = this.#differsFrom(actual);
+        if (!differs) await this.#chooseKind(actual);
         if (!differs || !isSetting) return differs;
         if (this.isResizeRefused)
           throw this.#refusal(`${EMPTIES}; pass "resizeCaches", or run: ${this.command()}`);
@@ -95,6 +101,16 @@ class DeclaredBucket {
       }
       await sleep(platform, platform.random() * PAUSE_MS_MIN * 2 ** attempt, this.#options.signal);
     }
+  }
+
+  async #chooseKind({ kindChosen, strong }: Properties): Promise<void> {
+    if (kindChosen !== false || strong || !KIND.some((name) => name in this.#declared)) return;
+    await this.#send("PATCH", '{"strong":false}').catch((thrown: unknown) => {
+      if (!(thrown instanceof RequestError) || thrown.status !== 403) throw thrown;
+      this.#calls.platform.warn?.(
+        `a Redis write may make bucket "${this.name}" strong; as an admin, run: ${this.command()}`,
+      );
+    });
   }
 
   async #send(method: "GET" | "PATCH", body?: string): Promise<Properties> {

@@ -57,6 +57,11 @@ export const BUCKET_BODY = z.strictObject({
   strong: spelledSwitch()
     .optional()
     .describe("linearizable; can change only while the bucket is empty"),
+  kindChosen: spelledSwitch()
+    .optional()
+    .describe(
+      "false leaves the kind to the first Redis write, although the body names its defaults",
+    ),
   ttl: spelledSeconds(
     z
       .number()
@@ -262,7 +267,13 @@ async function restoreBucket(exchange: Exchange): Promise<Response> {
   if (links !== undefined) throw badProperty('a restore sets no "links"');
   if (body.force !== undefined) throw badProperty('a restore takes no "force"; set "n" first');
   const before = kv.buckets.properties(bucket);
-  const properties = propertiesOf(body, Math.max(limits.valueBytesMax, before.valueBytesMax), null);
+  // A backup from before 0.12.0 does not say it. Only an operator could make a bucket strong then.
+  const saved = { ...body, kindChosen: body.kindChosen ?? body.strong === true };
+  const properties = propertiesOf(
+    saved,
+    Math.max(limits.valueBytesMax, before.valueBytesMax),
+    null,
+  );
   checkRelations(before, properties, "patch");
   const savedMs = Number(exchange.query.text("until"));
   await backupsOf(exchange).restoreProperties(bucket, properties, savedMs);

@@ -70,6 +70,9 @@ const PROPERTIES: Members<BucketProperties> = {
   consistency: about("The default of `X-Consistency`.", TEXT),
   strict: BOOLEAN,
   strong: BOOLEAN,
+  kindChosen: optional(
+    about("False where the first Redis write decides the kind, or has decided it.", BOOLEAN),
+  ),
   cache: nullable(
     objectOf<Omit<CacheProperties, "since">>({
       bytesMax: INTEGER,

@@ -32,9 +32,26 @@ export interface KvApi extends CommandStore {
   readonly keys: CommandStore["keys"] & KeyApi;
   readonly listings: CommandStore["listings"] & ListingApi;
   readonly buckets: CommandStore["buckets"] & BucketApi;
+  /** The same keys for Redis clients. */
+  readonly redis: CommandStore;
+  readonly automaticKind?: AutomaticKindApi;
   readonly backups?: BackupApi;
   readonly points?: RecoveryPointApi;
   readonly deletions?: PrefixDeletionApi;
+}
+
+/** The first Redis write makes its bucket strong, unless someone has chosen its kind. */
+interface AutomaticKindApi {
+  /** Whether a Redis write may go to the bucket with the kind that it has now. */
+  isDecided(bucket: string): boolean;
+  /** Throws `kind-not-chosen`, `too-many-buckets` or `unavailable`. */
+  decide(bucket: string, deadlineMonoMs: number): Promise<void>;
+  /** The buckets that this node knows to be Redis databases, and that have no chosen kind. */
+  unchosenDatabases(): readonly string[];
+  /** Those of the buckets whose Redis writes a cluster refuses. */
+  refusedAmong(buckets: readonly string[]): Promise<readonly string[]>;
+  /** A member runs a release before this rule, so no write is refused yet. */
+  readonly isPending: boolean;
 }
 
 interface KeyApi {

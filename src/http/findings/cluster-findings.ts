@@ -4,6 +4,7 @@ import { attempt } from "../../base/errors.ts";
 import type { FindingsReport, LargeGroup } from "../../administration/findings.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import type { UncheckedNode } from "./down-findings.ts";
+import { refusedDatabases } from "./database-findings.ts";
 import { findingsOf } from "./findings.ts";
 import type { CheckedNode, Named } from "./rule-parts.ts";
 import { NODE_FACTS, type NodeFacts, ownFacts } from "./node-facts.ts";
@@ -55,7 +56,9 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   visible.sort(byName);
   const farNodes = farNodesOf(visible);
   const members = transfers.members().toSorted(byName);
+  const refused = await refusedDatabases(exchange, checked, members.length);
   const further = [
+    ...refused.findings,
     ...seedFindings(visible, members),
     ...nameFindings(transfers.namesakes()),
     ...networkFindings(visible),
@@ -72,6 +75,7 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
       transfers.lossAdvice(id),
     ),
     notes: [
+      ...refused.notes,
       ...seedNotes(visible, members),
       ...settingNotes(visible),
       ...memberNotes(visible, members),

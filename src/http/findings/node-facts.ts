@@ -48,6 +48,10 @@ export const NODE_FACTS = z.object({
     .array(z.string())
     .optional()
     .describe("buckets whose small listings take much of the time"),
+  unchosenDatabases: z
+    .array(z.string())
+    .optional()
+    .describe("the Redis databases of this node that have no chosen kind"),
   nearlyFullCollections: z
     .array(z.object({ bucket: z.string(), share: z.number(), isMemos: z.boolean().optional() }))
     .optional()
@@ -171,8 +175,10 @@ export function ownFacts(services: HttpServices): NodeFacts {
   const fullCaches = services.kv.buckets.fullCaches?.().slice(0, FULL_CACHES_MAX) ?? [];
   const nearlyFullCollections = services.kv.buckets.nearlyFullCollections?.() ?? [];
   const groupableBuckets = services.admission.heavy.times.groupable();
+  const unchosenDatabases = [...(services.kv.automaticKind?.unchosenDatabases() ?? [])];
   return {
     ...selfOf(services).facts(),
+    ...(unchosenDatabases.length > 0 && { unchosenDatabases }),
     ...(groupableBuckets.length > 0 && { groupableBuckets }),
     ...services.others?.knockFacts?.(),
     ...(network && { network }),

@@ -59,6 +59,8 @@ const COMMAND = {
     ...KEY_PROBLEMS,
     ...JSON_PROBLEMS,
     "wrong-type",
+    "kind-not-chosen",
+    "too-many-buckets",
     "quota-exceeded",
     "write-indeterminate",
     "read-timeout",
@@ -254,7 +256,7 @@ function queueOf(exchange: Exchange): CommandQueue {
   const { redisKeyBytesMax: keyBytesMax, redisMultiKey: multiKey } = limits;
   const timeoutMs = timeoutOf(exchange);
   const world = {
-    store: kv,
+    store: kv.redis,
     clock,
     random,
     cursors,

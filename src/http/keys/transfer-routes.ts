@@ -116,6 +116,9 @@ export const IMPORT_QUERY = z.object({
     .string()
     .optional()
     .describe("the number of the database to take from a Redis dump; the others are left out"),
+  redis: spelledSwitch()
+    .optional()
+    .describe("the records come from a Redis dump, so they make a bucket of no chosen kind strong"),
 });
 
 /** The time limit of one write, unless the request or `request-timeout-max` sets another one. */
@@ -242,6 +245,7 @@ class Import {
   readonly #expiry: Expiry;
   readonly #idempotency: ImportIdempotency;
   #hasExported = false;
+  readonly #isFromRedis: boolean;
 
   constructor(exchange: Exchange, bucket: string) {
     this.#exchange = exchange;
@@ -249,6 +253,7 @@ class Import {
     this.warnings = new ImportWarnings(exchange.services.clock.wallMs());
     this.#mode = exchange.query.word("mode", MODES);
     this.counts = exchange.query.flag("counts") ? noCounts() : undefined;
+    this.#isFromRedis = exchange.query.flag("redis");
     this.#properties = exchange.services.kv.buckets.properties(bucket);
     this.#consistency = consistencyOf(exchange, bucket);
     this.#timeoutMs = timeoutOf(exchange, WRITE_TIMEOUT_MS);
@@ -336,7 +341,7 @@ class Import {
       if (exported !== undefined) return this.#merge(exported.members, exported.record);
       const { turns } = this.#exchange.services;
       members = await turns.run(memberSteps(json));
-      if (members.record === undefined) return this.#write(members);
+      if (members.record === undefined) return this.#write(members, row);
       const record = await turns.run(parseJsonSteps(members.record, RECORD_BOUNDS));
       return this.#merge(members, record);
     } catch (thrown) {
@@ -375,7 +380,7 @@ class Import {
       ignoreIfGiven(this.#exchange, "x-consistency", "consistency");
   }
 
-  #write(members: Members): ImportStep {
+  #write(members: Members, { dumped }: Row): ImportStep {
     if (this.#mode === "merge")
       throw new HutchError(
         "bad-request",
@@ -407,11 +412,19 @@ class Import {
     const run = async (attempt: number): Promise<number> => {
       if (key.length > keyBytesMax)
         await refuseNewKey(this.#exchange, this.#bucket, key, keyBytesMax);
+      if (this.#isFromRedis || dumped !== undefined) await this.#decideKind();
       this.hasChanges ||= isChange;
       const write = isFirst && attempt === 1 ? { ...request, isFirstAttempt: true } : request;
       return (await kv.keys.write(this.#bucket, key, write)).state.conflictDropped;
     };
     return { key, run, isIdempotent: !isChange && this.#properties.blindPut !== "sibling" };
+  }
+
+  /** The keys of a dump count as Redis writes. A read-only bucket refuses them, and so keeps its kind. */
+  async #decideKind(): Promise<void> {
+    const { kv, clock } = this.#exchange.services;
+    if (!kv.buckets.properties(this.#bucket).readOnly)
+      await kv.automaticKind?.decide(this.#bucket, clock.monoMs() + this.#timeoutMs);
   }
 
   #defaultExpiry(isChange: boolean): Expiry {

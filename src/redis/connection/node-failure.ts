@@ -10,7 +10,12 @@ import { byteTextOf } from "../byte-text.ts";
 import { CommandError, Failure } from "../reply.ts";
 
 /** A retry does not help, but the command is not at fault either. */
-const LASTING_REFUSALS: readonly ErrorCode[] = ["data-corrupt", "quota-exceeded"];
+const LASTING_REFUSALS: readonly ErrorCode[] = [
+  "data-corrupt",
+  "quota-exceeded",
+  "kind-not-chosen",
+  "too-many-buckets",
+];
 const FAULTS: readonly ErrorCode[] = ["write-indeterminate", "internal", "io-error", "disk-stuck"];
 
 export function nodeFailure(thrown: unknown): Failure {

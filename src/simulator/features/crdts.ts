@@ -3,7 +3,8 @@
  * that get new members through all nodes at once.
  *
  * Invariant: every acknowledged member is there at the end, and none that was refused. A Redis collection is no
- * CRDT, so it may lose a member to a rival coordinator (docs/from-redis.md#what-is-atomic).
+ * CRDT, so in a bucket that is ordinary by choice it may lose a member to a rival coordinator
+ * (docs/from-redis.md#what-is-atomic). In a bucket of no chosen kind it may not.
  */
 import type { Outcome } from "../../checkers/history.ts";
 import type { PlannedFeature } from "../plan.ts";
@@ -15,8 +16,17 @@ import { Findings, strictBucket, type WorkloadRun } from "./workload-run.ts";
 
 const CART_CLIENTS = 3;
 const COLLECTIONS = "collections";
+/** The run does not create it, so its first write meets the faults. */
+const UNCHOSEN = "database";
 /** A collection gets the members of so many rounds. */
 const ROUNDS_PER_KEY = 8;
+
+interface Collection {
+  readonly bucket: string;
+  /** The command that lists the members, as JSON. */
+  readonly body: string;
+  readonly members: Member[];
+}
 
 interface Member {
   readonly name: string;
@@ -33,8 +43,7 @@ export class Crdts implements WorkloadRun {
   readonly #client: LedgerClient;
   readonly #part: PlannedFeature;
   readonly #carts: MergingClients;
-  /** By the command that lists them, as JSON. */
-  readonly #members = new Map<string, Member[]>();
+  readonly #collections = new Map<string, Collection>();
 
   constructor(stage: Stage, part: PlannedFeature) {
     this.#client = LedgerClient.of(stage, part, "merged values");
@@ -48,13 +57,16 @@ export class Crdts implements WorkloadRun {
     const carts = Array.from({ length: CART_CLIENTS }, () =>
       stage.repeat(this.#part, prng, 400, this.#carts.newClient()),
     );
-    const addSome = (round: number): Promise<unknown> =>
-      Promise.all(["a", "b"].map((client) => this.#add(round, `${client}${round}`)));
-    return Promise.all([...carts, stage.repeat(this.#part, prng, 600, addSome)]);
+    const databases = [COLLECTIONS, ...(stage.hasStrongDatabases ? [UNCHOSEN] : [])].map((bucket) =>
+      stage.repeat(this.#part, prng, 600, (round) =>
+        Promise.all(["a", "b"].map((client) => this.#add(bucket, round, `${client}${round}`))),
+      ),
+    );
+    return Promise.all([...carts, ...databases]);
   }
 
   check(): void {
-    const { stage, caller } = this.#client;
+    const { stage } = this.#client;
     const { losses } = stage.changes;
     const wrong = stage.cluster.world.runUntil(
       this.#carts.check({
@@ -66,22 +78,31 @@ export class Crdts implements WorkloadRun {
     );
     if (wrong !== "") this.findings.blame("merged values", "", wrong);
     this.findings.judgedCount += this.#carts.known;
-    for (const [body, members] of this.#members) {
-      const { text } = caller.insist("POST", `/redis/${COLLECTIONS}`, { body });
-      const { result } = JSON.parse(text) as { result: readonly string[] };
-      for (const member of members) {
-        const { name, sentMs, outcome } = member;
-        if (outcome === "info" || (outcome === "ok" && losses.mayHideQuorum(sentMs))) continue;
-        if (outcome === "ok" && mayHaveRival(member, members, stage.skewMs)) continue;
-        this.findings.judgedCount++;
-        if (result.includes(name) === (outcome === "ok")) continue;
-        const how = outcome === "ok" ? "lacks the acknowledged" : "has the refused";
-        this.findings.blame("merged values", "", `${body} ${how} ${name} of ${sentMs.toFixed(0)}`);
-      }
+    for (const collection of this.#collections.values()) this.#checkMembers(collection);
+  }
+
+  #checkMembers({ bucket, body, members }: Collection): void {
+    const { stage, caller } = this.#client;
+    const { text } = caller.insist("POST", `/redis/${bucket}`, { body });
+    const { result } = JSON.parse(text) as { result: readonly string[] };
+    for (const member of members) {
+      const { name, sentMs, outcome } = member;
+      if (outcome === "info" || (outcome === "ok" && stage.changes.losses.mayHideQuorum(sentMs)))
+        continue;
+      if (outcome === "ok" && bucket === COLLECTIONS && mayHaveRival(member, members, stage.skewMs))
+        continue;
+      this.findings.judgedCount++;
+      if (result.includes(name) === (outcome === "ok")) continue;
+      const how = outcome === "ok" ? "lacks the acknowledged" : "has the refused";
+      this.findings.blame(
+        "merged values",
+        "",
+        `${bucket} ${body} ${how} ${name} of ${sentMs.toFixed(0)}`,
+      );
     }
   }
 
-  async #add(round: number, name: string): Promise<void> {
+  async #add(bucket: string, round: number, name: string): Promise<void> {
     const { stage, caller, prng } = this.#client;
     const number = Math.floor(round / ROUNDS_PER_KEY);
     const [command, listing] = prng.pick([
@@ -89,10 +110,13 @@ export class Crdts implements WorkloadRun {
       [["HSET", `hash${number}`, name, "1"], "HKEYS"],
     ] as const);
     const body = JSON.stringify(command);
-    const reply = caller.call("POST", `/redis/${COLLECTIONS}`, { body });
+    const reply = caller.call("POST", `/redis/${bucket}`, { body });
     const isDisputed = disputeDuring(stage.cluster, reply);
-    const { outcome, startMs, endMs } = await reply;
-    const members = this.#members.getOrInsert(JSON.stringify([listing, command[1]]), []);
+    const { outcome, status, startMs, endMs, told, text } = await reply;
+    if (status === 409)
+      this.findings.blame("no surprises", "", `${told} is refused for good: ${text}`);
+    const collection = { bucket, body: JSON.stringify([listing, command[1]]), members: [] };
+    const { members } = this.#collections.getOrInsert(`${bucket}/${command[1]}`, collection);
     members.push({ name, sentMs: startMs, endedMs: endMs, outcome, isDisputed });
   }
 }

@@ -3,6 +3,7 @@ import type { Prng } from "../../base/prng.ts";
 import type { Record } from "../../causality/record.ts";
 import { DotBook } from "../../checkers/dots.ts";
 import type { NodeParameters } from "../../cluster/local/node/node-parameters.ts";
+import { STRONG_GC_DELAY_MS_MIN } from "../../cluster/whole-buckets/bucket-changes/bucket-admin.ts";
 import { bucketNameOf } from "../../ring/partition.ts";
 import { WALL_START_MS } from "../../simulated-world/clock.ts";
 import { Changes } from "../changes.ts";
@@ -85,6 +86,12 @@ export class Stage {
   makeBuckets(buckets: readonly PlannedBucket[]): void {
     this.#buckets = [...new Set(buckets)];
     makeBuckets(this.cluster, this.#buckets);
+  }
+
+  /** Whether the first Redis write makes its bucket strong, which an older member or a short `gc-delay` prevents. */
+  get hasStrongDatabases(): boolean {
+    const { olderNodes = [] } = this.plan;
+    return olderNodes.length === 0 && this.cluster.config.gcDelayMs >= STRONG_GC_DELAY_MS_MIN;
   }
 
   /** The Unix time of a correct clock. */

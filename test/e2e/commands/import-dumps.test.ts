@@ -47,6 +47,23 @@ test("expired keys are no failures, and a key of another database names --databa
   expect(await store.listed("app")).toEqual({ zero: "0", [LONG_KEY]: "long" });
 });
 
+test("a dump makes a bucket of no chosen kind strong, by the command and over HTTP", async () => {
+  const isStrong = async (bucket) =>
+    (await (await fetch(`${store.url}/v1/buckets/${bucket}`)).json()).strong;
+  const dump = file("kinds.rdb", DUMP);
+  expectExit(await store.run("buckets", "set", "chosen", "--strong", "false"), 0);
+  for (const bucket of ["command", "chosen"])
+    expectExit(await store.run("import", bucket, dump, "--database", "1"), 0);
+  await fetch(`${store.url}/v1/import/posted?database=1`, { method: "POST", body: DUMP });
+  expectExit(
+    await store.run("import", "plain", file("plain.ndjson", '{"key":"a","value":"1"}\n')),
+    0,
+  );
+  const buckets = ["command", "posted", "chosen", "plain"];
+  expect(await Promise.all(buckets.map(isStrong))).toEqual([true, true, false, false]);
+  expect(await store.listed("posted")).toEqual({ one: "1" });
+});
+
 test("--database takes one database, by the command and over HTTP", async () => {
   const dump = file("dump.rdb", DUMP);
   const { stderr } = expectExit(await store.run("import", "app.db1", dump, "--database", "1"), 0);

@@ -54,6 +54,8 @@ export function makeLocalNode(changes: LocalNodeChanges): LocalNode {
       areJoinsApplied: true,
       isDurable: true,
       n: 3,
+      redisDatabases: [],
+      requestTimeoutMs: 2000,
       replicaTimeoutMs: 500,
       requestTimeoutMaxMs: 30_000,
       driftMaxMs: 10_000,

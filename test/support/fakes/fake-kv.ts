@@ -129,6 +129,7 @@ export class FakeKv implements KvApi {
   readonly nodeId = "n1";
   readonly keys = this;
   readonly listings = this;
+  readonly redis = this;
   readonly markerOfNow = "1770091500000";
   readonly buckets: KvApi["buckets"] = {
     properties: (name) => this.bucket(name),

@@ -1,12 +1,12 @@
 /** The properties of a restored bucket: a new one gets the saved ones, and those that an operator has set stay. */
 
 import { HutchError } from "../../../base/errors.ts";
+import { choiceRemedy } from "../../../administration/unchosen-kind.ts";
 import type { Client } from "../../../client/client.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../../quorum/operation.ts";
-import { ask } from "../../console/answers.ts";
+import { ask, isUsed } from "../../console/answers.ts";
 import { note, visible } from "../../console/terminal.ts";
 import { withRetries } from "../../console/with-retries.ts";
-import { isUsed } from "../../keys/export-lines.ts";
 import type { NamedBucket } from "../format/manifest.ts";
 import { explainOlderNode, takesProperties } from "./restore-route.ts";
 
@@ -34,6 +34,11 @@ export async function restoreProperties(
       `bucket ${target} is read-only, as in the backup; ` +
         `\`hutch buckets set ${target} --read-only false\` admits writers`,
     );
+  if (here.kindChosen === false && !here.strong && bucket.kindChosen === undefined)
+    note(
+      `the backup does not say whether the kind of bucket ${target} was chosen; ` +
+        `a cluster refuses Redis writes to it, unless you ${choiceRemedy(target)}`,
+    );
   noteKept(target, differencesOf(here, properties));
   return here;
 }
@@ -52,8 +57,9 @@ export async function previewProperties(
   const isTaking =
     differences.length === 0 ? undefined : await takesProperties(client, target, savedMs);
   if (kindOf(here) !== kindOf(bucket)) {
-    // A bucket has another kind than the ordinary one only where it was set so.
-    const isSet = Boolean(here.cache) || here.strong || isTaking === false;
+    // A bucket has another kind than the ordinary one only where it was set so, or by a Redis write.
+    const isSet =
+      Boolean(here.cache) || (here.strong && here.kindChosen !== false) || isTaking === false;
     if (isSet || (await withRetries(() => isTaken(client, target))))
       throw otherKind(target, here, bucket);
   }
@@ -68,13 +74,15 @@ export async function previewProperties(
 
 /**
  * The links lead to the partners of the saved cluster, which a copy must not join unasked. The command of an older
- * release saves the `size` that a newer node shows, which is no property.
+ * release saves the `size` that a newer node shows, which is no property. `kindChosen` is sent only where the node
+ * would not assume it, because a node of 0.11.0 refuses it.
  */
 function restorableOf(
   bucket: NamedBucket & { readonly size?: unknown },
 ): Partial<BucketProperties> {
-  const { name: _, size: _size, impliedLinks: _notes, links: _links, ...properties } = bucket;
-  return properties;
+  const { name: _, size: _size, impliedLinks: _notes, links: _links, ...rest } = bucket;
+  const { kindChosen = rest.strong, ...properties } = rest;
+  return kindChosen === properties.strong ? properties : { ...properties, kindChosen };
 }
 
 /** A property with its two values as JSON. */

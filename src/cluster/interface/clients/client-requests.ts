@@ -7,6 +7,7 @@ import { type Mechanism, MechanismList } from "../../local/node/mechanism.ts";
 import type { Topics } from "../../peers/topics.ts";
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
+import { AutomaticKind } from "../../whole-buckets/bucket-changes/automatic-kind.ts";
 import { BucketAdmin } from "../../whole-buckets/bucket-changes/bucket-admin.ts";
 import { BucketInventory } from "../../whole-buckets/listing/bucket-inventory.ts";
 import { PrefixDeletions } from "../../whole-buckets/deletion/prefix-deletions.ts";
@@ -34,6 +35,7 @@ import { BoundedReads } from "./bounded-reads.ts";
 import { BucketRequests } from "./bucket-requests.ts";
 import { KeyRequests } from "./key-requests.ts";
 import { ListingRequests } from "./listing-requests.ts";
+import { RedisDatabases } from "./redis-databases.ts";
 
 export class ClientRequests implements Mechanism {
   /** The node's name, as users see it. */
@@ -43,6 +45,8 @@ export class ClientRequests implements Mechanism {
   readonly points: RecoveryPoints;
   readonly listings: ListingRequests;
   readonly buckets: BucketRequests;
+  readonly redis: RedisDatabases;
+  readonly automaticKind: AutomaticKind;
   readonly backups: KeyRestore;
   readonly deletions: PrefixDeletions;
   readonly listing: Listing;
@@ -118,6 +122,8 @@ export class ClientRequests implements Mechanism {
       { ...parts, caches, bounded, replicated: this.replicated, buckets: this.buckets },
       this.backups,
     );
+    this.automaticKind = new AutomaticKind(node, gate, bucketAdmin);
+    this.redis = new RedisDatabases(node, this);
     const paged = new PagedDeletes({ shared, gate, bounded });
     this.deletions = new PrefixDeletions(node, this, paged, exchange, layouts);
     this.topics = {
@@ -136,6 +142,7 @@ export class ClientRequests implements Mechanism {
   start(): void {
     this.#kinds.start();
     this.voter.start();
+    this.automaticKind.start();
     this.sweep.start();
     this.deletions.start();
   }

@@ -116,14 +116,14 @@ class ClientWrite implements Waiter<CoordinatedWrite> {
       this.#epoch = gate.enter();
       const write = gate.pending(this.#bucketName, this.#key, request, request.timeoutMs);
       const { bucket } = write.place;
-      const allowed = quota.admitted(bucket, this.#key, request);
+      const allowed = quota.admitted(bucket, this.#key, write.request);
       this.#write = write;
       if (request.session !== "") {
         expectSessions(bucket);
         shared.sessions.decode(request.session);
       }
       const protocol = protocols[bucket.kind.name];
-      protocol.write(allowed === request ? write : { ...write, request: allowed }, this);
+      protocol.write(allowed === write.request ? write : { ...write, request: allowed }, this);
     } catch (thrown) {
       this.reject(thrown);
     }

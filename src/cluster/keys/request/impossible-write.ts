@@ -9,6 +9,7 @@ import { expectRoomFor } from "../../../quorum/whole-value.ts";
 import { YEAR_10000_MS } from "../../../base/text/dates.ts";
 import { type BucketKind, kindOf } from "../../../quorum/bucket-kind.ts";
 import type { Consistency } from "../../../quorum/consistency.ts";
+import { levelConsistency } from "../../../quorum/parse-consistency.ts";
 
 /** @param isDurable does an acknowledged write survive a power loss? */
 export function refuseImpossibleWrite(
@@ -55,10 +56,19 @@ function isExpirySane(expiry: Expiry): boolean {
   return expiry.kind !== "at" || Number.isSafeInteger(expiry.wallMs);
 }
 
+/** `STRONG` promises all that `ONE` and `QUORUM` do, so a strong bucket serves their writes at its own level. */
+export function raisedToStrong(request: WriteRequest): WriteRequest {
+  const { level, n } = request.consistency;
+  if (level !== "ONE" && level !== "QUORUM") return request;
+  return { ...request, consistency: levelConsistency("STRONG", n, true) };
+}
+
 /** Why a bucket of this kind takes no write at that level; `undefined` if it does. */
 export function misfitOf(kind: BucketKind, { level, dw }: Consistency): string | undefined {
   if (kind.name === "strong" && level !== "STRONG")
-    return "Cannot write to a strong bucket at another level; use STRONG, or omit X-Consistency";
+    return "Cannot write to a strong bucket at this level; use STRONG, or omit X-Consistency";
+  if (kind.name !== "strong" && level === "STRONG")
+    return "Cannot write at STRONG: the bucket is no longer strong; omit X-Consistency";
   if (!kind.isDurable && dw > 0)
     return 'Cannot write durably to a cache: it is in memory only; omit "dw"';
   return undefined;

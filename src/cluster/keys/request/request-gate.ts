@@ -9,7 +9,7 @@ import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Epoch } from "../../local/node/operation-epochs.ts";
 import { shuttingDown } from "./errors.ts";
-import { misfitOf, refuseImpossibleWrite } from "./impossible-write.ts";
+import { misfitOf, raisedToStrong, refuseImpossibleWrite } from "./impossible-write.ts";
 import { type PendingWrite, pendingWrite } from "./pending-write.ts";
 
 type NodeParts = NodeWith<"config" | "clock" | "time" | "buckets" | "work" | "view">;
@@ -96,12 +96,13 @@ export class RequestGate {
   pending(
     bucketName: string,
     key: Uint8Array,
-    request: WriteRequest,
+    given: WriteRequest,
     mintWithinMs: number,
   ): PendingWrite {
     const node = this.#node;
     node.buckets.fences.expectWritable(bucketName);
     const bucket = node.buckets.served(bucketName);
+    const request = bucket.kind.name === "strong" ? raisedToStrong(given) : given;
     // A default that does not fit is that of the kind which the bucket had when the request arrived.
     if (request.consistency.isDefault && misfitOf(bucket.kind, request.consistency) !== undefined)
       throw kindIsChanging(bucketName);

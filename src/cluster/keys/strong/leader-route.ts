@@ -6,6 +6,7 @@
  */
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
+import { isKindChanging } from "../../local/buckets/bucket-fences.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { timeoutForBytes, timeoutForReading } from "../../peers/transfer-time.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
@@ -102,7 +103,8 @@ export class LeaderRoute {
     if (thrown instanceof PeerError) this.unanswered(thrown);
     else if (!(thrown instanceof HutchError)) throw thrown;
     else if (thrown.code === "write-indeterminate") this.isInDoubt = true;
-    else if (isRefusal(thrown)) this.refused(thrown);
+    // A leader learns of a change of kind in a moment. Replacing it for that would make two nodes compete for the term.
+    else if (isRefusal(thrown) && !isKindChanging(thrown)) this.refused(thrown);
     // A node that was asked earlier may still apply the write, so this refusal is not certain.
     else if (this.isInDoubt && this.request !== undefined) throw this.failure;
     else throw thrown;

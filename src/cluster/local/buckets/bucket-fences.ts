@@ -26,7 +26,7 @@ const LOST_UNTIL: Message<number> = message(u64, 1);
  * The maximum number of buckets that change their kind at the same time. A further change waits, and then fails with
  * `unavailable`.
  */
-const FENCES_MAX = 1024;
+export const FENCES_MAX = 1024;
 
 export interface Fence {
   readonly attempt: Attempt;
@@ -73,6 +73,10 @@ export class BucketFences {
 
   has(bucket: string): boolean {
     return this.#fences.has(bucket);
+  }
+
+  isInDoubt(bucket: string): boolean {
+    return this.#fences.get(bucket)?.isInDoubt === true;
   }
 
   /** The fence of exactly this attempt. */
@@ -139,5 +143,11 @@ export function kindIsChanging(bucket: string): HutchError {
   return new HutchError(
     "unavailable",
     `Cannot use bucket "${bucket}": its kind is being changed; retry the request`,
+    { data: { kindIsChanging: true } },
   );
+}
+
+/** Also recognises the refusal of another node. */
+export function isKindChanging(thrown: unknown): boolean {
+  return thrown instanceof HutchError && thrown.data["kindIsChanging"] === true;
 }

@@ -12,6 +12,8 @@ import type { BucketIndex } from "./bucket-table.ts";
 
 /** Buckets with properties other than the defaults. One more is refused. */
 export const CONFIGURED_BUCKETS_MAX = 10_000;
+/** From this number of them on, a Redis write makes no bucket strong, so that the rest is left to administrators. */
+export const AUTOMATIC_BUCKETS_MAX = 9000;
 /** From this number of listed buckets on, a new one with the defaults takes writes and is not listed. */
 export const LISTED_BUCKETS_MAX = 10_000;
 /** Deletions that are remembered. One more displaces the oldest, and is refused while that is younger than gc-delay. */
@@ -22,8 +24,9 @@ export const OLD_TABLE_ENTRIES_MAX = 10_000;
 export function areDefaults(explicit: Partial<BucketProperties>): boolean {
   return Object.entries(explicit).every(
     ([name, value]) =>
+      name === "kindChosen" ||
       JSON.stringify(value) ===
-      JSON.stringify(DEFAULT_BUCKET_PROPERTIES[name as keyof BucketProperties]),
+        JSON.stringify(DEFAULT_BUCKET_PROPERTIES[name as keyof BucketProperties]),
   );
 }
 

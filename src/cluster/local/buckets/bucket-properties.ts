@@ -30,6 +30,7 @@ import {
   withCopies,
 } from "./bucket-entry.ts";
 import {
+  AUTOMATIC_BUCKETS_MAX,
   CONFIGURED_BUCKETS_MAX,
   DELETED_BUCKETS_MAX,
   LISTED_BUCKETS_MAX,
@@ -42,6 +43,7 @@ import {
 import { type BucketIndex, BucketTable } from "./bucket-table.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import { CHUNK_FORMAT, bucketOfChunks, chunkBucketOf, takesChunks } from "./chunk-bucket.ts";
+import { AUTOMATICALLY_STRONG, explicitAfter, isKindChosen } from "./kind-choice.ts";
 import { checkProperties } from "./property-rules.ts";
 import { type BucketKind, kindOf } from "../../../quorum/bucket-kind.ts";
 import { GROUPED_FORMAT, needsGroupedFormat } from "./grouped-format.ts";
@@ -154,9 +156,10 @@ export class Buckets {
     this.onChange();
   }
 
-  /** False for a new name with the default properties while the list is full. */
+  /** False for a new name with the default properties while the list is full. A choice of kind has more room. */
   hasRoomFor(name: string, explicit: Partial<BucketProperties>): boolean {
-    return this.listed.has(name) || this.listed.size < LISTED_BUCKETS_MAX || !areDefaults(explicit);
+    const listedMax = LISTED_BUCKETS_MAX + (isKindChosen(explicit) ? CONFIGURED_BUCKETS_MAX : 0);
+    return this.listed.has(name) || this.listed.size < listedMax || !areDefaults(explicit);
   }
 
   /** The inferred entries that have properties, and as many of the others as fit into the list. */
@@ -220,8 +223,15 @@ export class Buckets {
   takesSaved(name: string, savedHlc: number): boolean {
     const entry = this.entries.get(name);
     if (entry === undefined || entry.isDeleted) return true;
-    // A write lists a deleted bucket again, with the time of the deletion and with at most its n.
-    const isOnlyWritten = Object.keys(entry.explicit).every((property) => property === "n");
+    // A write lists a deleted bucket again, with the time of the deletion and with at most its n. A Redis write
+    // may have made it strong, too.
+    const written = [
+      "n",
+      ...(isKindChosen(entry.explicit) ? [] : Object.keys(AUTOMATICALLY_STRONG)),
+    ];
+    const isOnlyWritten = Object.keys(entry.explicit).every((property) =>
+      written.includes(property),
+    );
     return (
       entry.node === FIRST_STAMP.node && (isOnlyWritten || entry.hlc === 0 || entry.hlc < savedHlc)
     );
@@ -297,7 +307,7 @@ export class Buckets {
     properties: Partial<BucketProperties>,
     stamp?: BucketStamp,
   ): BucketEntry {
-    const explicit = mode === "put" ? properties : { ...this.get(name).explicit, ...properties };
+    const explicit = explicitAfter(mode === "put" ? {} : this.get(name).explicit, properties);
     checkProperties({ ...DEFAULT_BUCKET_PROPERTIES, ...explicit });
     this.expectRoom(name, explicit);
     return this.nextEntry(name, explicit, false, stamp);
@@ -314,6 +324,16 @@ export class Buckets {
       return;
     const reason = `${CONFIGURED_BUCKETS_MAX} buckets have properties; delete empty ones that are no longer used`;
     throw tooManyBuckets("set the properties of", name, reason);
+  }
+
+  /** Throws `too-many-buckets` where a Redis write may not make the bucket strong. */
+  expectAutomaticRoom(name: string): void {
+    const configured = this.table.where(isConfigured);
+    if (configured.size < AUTOMATIC_BUCKETS_MAX || configured.has(name)) return;
+    const reason =
+      `${AUTOMATIC_BUCKETS_MAX} buckets have properties; delete empty ones that are no longer used, ` +
+      `or run \`hutch buckets set ${name} --strong true\``;
+    throw tooManyBuckets("run the first Redis write in", name, reason);
   }
 
   /** Throws `too-many-buckets` where one more deletion would displace one that is not older than `settledHlc`. */
@@ -359,7 +379,7 @@ export class Buckets {
   private stampAfter(name: string, stamp: BucketStamp = this.newStamp()): BucketStamp {
     const known = this.entries.get(name);
     if (known === undefined || isLater(stamp, known)) return stamp;
-    return { ...stamp, hlc: known.hlc + 1 };
+    return { node: stamp.node, hlc: known.hlc + 1 };
   }
 
   /** Adopts the entries that are later than the local ones. Settles when they are durable. */
@@ -461,7 +481,7 @@ function makeBucket(
   unknown: string,
 ): Bucket {
   const all = { ...DEFAULT_BUCKET_PROPERTIES, ...explicit };
-  const properties = { ...all, n: Math.min(all.n, N_MAX) };
+  const properties = { ...all, n: Math.min(all.n, N_MAX), kindChosen: isKindChosen(explicit) };
   const shown = shownOf(properties);
   const kind = kindOf(properties);
   const hasGroups = name.endsWith(GROUPED_SUFFIX);

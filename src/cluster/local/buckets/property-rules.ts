@@ -84,8 +84,7 @@ function checkLinks(properties: BucketProperties): void {
       "links",
       "none: a linked cluster would bring back the keys that a cache evicts",
     );
-  if (readOnly && (strong || cache !== null))
-    throw badProperty("readOnly", "false in a strong bucket or a cache");
+  if (readOnly && cache !== null) throw badProperty("readOnly", "false in a cache");
   // Larger values are stored in chunks, which are not replicated to other clusters.
   if (valueBytesMax > WHOLE_VALUE_BYTES_MAX && (links.length > 0 || readOnly))
     throw badProperty("valueBytesMax", "at most 16MiB where the bucket is linked or read-only");

@@ -23,6 +23,7 @@ import {
   CAPABILITIES,
   type Capability,
   type RequiredCapability,
+  lacks,
 } from "../../peers/capabilities.ts";
 
 /** By node id. A lost entry only makes a version unknown. */
@@ -66,6 +67,11 @@ export class AnnouncedVersions {
   /** True if every member of the active layouts, up or down, is known to support `version`. Sends no message. */
   allHave(capability: Capability): boolean {
     return this.allSpeak(CAPABILITIES[capability].version);
+  }
+
+  /** True if a member, up or down, is known not to support it. */
+  someLack(capability: Capability): boolean {
+    return this.#parts.views.view.others.some((member) => lacks(this.of(member), capability));
   }
 
   allSpeak(version: number): boolean {

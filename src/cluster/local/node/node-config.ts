@@ -23,6 +23,9 @@ export interface NodeConfig {
   readonly n: number;
   /** For all caches together. */
   readonly cacheBytes: number;
+  /** The buckets that the Redis port serves; empty without that port. */
+  readonly redisDatabases: readonly string[];
+  readonly requestTimeoutMs: number;
   readonly replicaTimeoutMs: number;
   readonly requestTimeoutMaxMs: number;
   readonly driftMaxMs: number;

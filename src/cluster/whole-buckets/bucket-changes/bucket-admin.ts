@@ -24,6 +24,11 @@ import {
 } from "../../local/buckets/bucket-entry.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import { chunkBucketOf } from "../../local/buckets/chunk-bucket.ts";
+import {
+  AUTOMATICALLY_STRONG,
+  isKindChosen,
+  withKeptChoice,
+} from "../../local/buckets/kind-choice.ts";
 import { badProperty, checkProperties } from "../../local/buckets/property-rules.ts";
 import { kindIsChanging } from "../../local/buckets/bucket-fences.ts";
 import { kindOf } from "../../../quorum/bucket-kind.ts";
@@ -42,7 +47,7 @@ import { continuesTimeline } from "../../keys/strong/continues-timeline.ts";
 import { firstKeyPage, isProvenEmpty } from "../listing/proven-empty.ts";
 
 /** A term of strong keys is a second long, and counters lag behind the clock by a part of gc-delay. */
-const STRONG_GC_DELAY_MS_MIN = 10_000;
+export const STRONG_GC_DELAY_MS_MIN = 10_000;
 /** A request that loses this often to concurrent changes of the bucket fails with `unavailable`. */
 const ATTEMPTS_MAX = 8;
 /**
@@ -121,7 +126,48 @@ export class BucketAdmin {
     properties: Partial<BucketProperties>,
     options: Pick<Setting, "stamp" | "isForced"> = {},
   ): Promise<void> {
-    await this.retrying(name, () => this.trySet({ name, mode, properties, ...options }));
+    await this.retrying(name, () => {
+      const { explicit } = this.node.buckets.served(name);
+      const said = mode === "put" ? withKeptChoice(explicit, properties) : properties;
+      return this.trySet({ name, mode, properties: said, ...options });
+    });
+  }
+
+  /** The automatic change of `automatic-kind.ts`. */
+  async makeStrongUnlessChosen(name: string): Promise<"decided" | "occupied"> {
+    const { buckets } = this.node;
+    let isOccupied = false;
+    await this.retrying(name, async () => {
+      const [base, before] = [buckets.entryOf(name), this.propertiesOf(name)];
+      if (before.strong || before.kindChosen === true) return true;
+      const hasKeys = await this.isOccupied(name);
+      // The keys may be strong already, if another node has made the change.
+      if (buckets.fences.has(name) || buckets.entryOf(name) !== base) return false;
+      if ((isOccupied = hasKeys)) return true;
+      buckets.expectAutomaticRoom(name);
+      // The change is no operator's, so the stamp keeps saying who has set the other properties (`takesSaved`).
+      const stamp = buckets.takesSaved(name, 0) ? { ...FIRST_STAMP, hlc: this.node.tick() } : base;
+      const setting = { name, mode: "patch", properties: AUTOMATICALLY_STRONG, stamp } as const;
+      return this.setKind(setting, before, { ...before, strong: true }).catch((thrown: unknown) => {
+        // A write that the listing has missed, because it is recent or has reached no quorum.
+        if (thrown instanceof HutchError && thrown.code === "bucket-not-empty")
+          return (isOccupied = true);
+        throw thrown;
+      });
+    });
+    return isOccupied ? "occupied" : "decided";
+  }
+
+  /** Whether the bucket holds a key or a tombstone that keeps it from becoming strong. */
+  async isOccupied(name: string): Promise<boolean> {
+    return !(await this.mayBeStrong(name, this.propertiesOf(name).n));
+  }
+
+  /** Why this node cannot have strong buckets. */
+  get strongObstacle(): string | undefined {
+    const { isDurable, gcDelayMs } = this.node.config;
+    if (!isDurable) return "this node runs with fsync=os, and promises nothing";
+    return gcDelayMs < STRONG_GC_DELAY_MS_MIN ? "gc-delay is less than 10s" : undefined;
   }
 
   /** @param attempt returns false if a concurrent change of the bucket has intervened */
@@ -199,7 +245,8 @@ export class BucketAdmin {
     before: BucketProperties,
     wanted: BucketProperties,
   ): Promise<void> {
-    this.node.buckets.expectRoom(name, wanted);
+    this.node.buckets.expectRoom(name, { ...wanted, kindChosen: isKindChosen(properties) });
+    if (wanted.strong && wanted.readOnly) await expectMembers(this.node, "strongDatabases");
     await this.expectLinkable(name, before, wanted, mode === "put" ? properties : wanted);
     if (wholeBytesMax(wanted) < wanted.valueBytesMax) await expectMembers(this.node, "largeValues");
     if (wanted.quotaBytes && !before.quotaBytes) await expectMembers(this.node, "quotas");
@@ -368,9 +415,7 @@ export class BucketAdmin {
       if (await isProvenEmpty(this.listing, this.node.buckets.served(name))) return;
       throw notEmpty(`change "strong": bucket "${name}" holds keys; use a new bucket`);
     }
-    const { config } = this.node;
-    if (!config.isDurable) throw notStrong("this node runs with fsync=os, and promises nothing");
-    if (config.gcDelayMs < STRONG_GC_DELAY_MS_MIN) throw notStrong("gc-delay is less than 10s");
+    if (this.strongObstacle !== undefined) throw notStrong(this.strongObstacle);
     await expectMembers(this.node, "strong");
     if (await this.mayBeStrong(name, wanted.n)) return this.expectFixedN(name, before, wanted);
     throw notEmpty(

@@ -59,7 +59,8 @@ class Proposer {
   readonly #change: KindChange;
   readonly #attempt: Attempt;
   readonly #members: readonly NodeId[];
-  readonly #silent = new Set<NodeId>();
+  /** The members that may hold the fence, and have not failed to respond. */
+  readonly #fenced = new Set<NodeId>();
 
   constructor(node: NodeParts, voter: KindVoter, change: KindChange) {
     this.#node = node;
@@ -77,8 +78,8 @@ class Proposer {
       ballot = await this.#prepare();
     } finally {
       // No voter has been asked yet, so the proposer may abort alone.
-      const reachable = this.#members.filter((id) => !this.#silent.has(id));
-      if (ballot === undefined) await this.#voter.announce(reachable, this.#attempt, undefined);
+      if (ballot === undefined)
+        await this.#voter.announce([...this.#fenced], this.#attempt, undefined);
     }
     return ballot !== undefined && this.#decide(ballot);
   }
@@ -89,9 +90,12 @@ class Proposer {
     const { bucket, base, allowed } = this.#change;
     const layoutVersion = this.#node.view.readLayout.version;
     const fence = { ...this.#attempt, kind: "fence" } as const;
-    if (!(await this.#allAgree(this.#members.slice(0, 1), fence))) return undefined;
-    if (!(await this.#allAgree(this.#members.slice(1), fence))) return undefined;
-    if (buckets.entryOf(bucket) !== base) return undefined;
+    // A proposer that has lost to another one learns that from the first member, and does not fence the others.
+    for (const members of [this.#members.slice(0, 1), this.#members.slice(1)]) {
+      for (const member of members) this.#fenced.add(member);
+      if (!(await this.#allAgree(members, fence)) || buckets.entryOf(bucket) !== base)
+        return undefined;
+    }
     const inspect = { ...this.#attempt, kind: "inspect", allowed } as const;
     if (!(await this.#allAgree(this.#members, inspect))) return undefined;
     // Keys may have moved to a member that was inspected before they arrived.
@@ -149,7 +153,7 @@ class Proposer {
 
   #failureOf(member: NodeId, thrown: unknown): unknown {
     if (!isExpected(thrown) || member === this.#node.id) return thrown;
-    if (!(thrown instanceof HutchError)) this.#silent.add(member);
+    if (!(thrown instanceof HutchError)) this.#fenced.delete(member);
     else if (thrown.code === "not-implemented")
       return new HutchError(
         thrown.code,

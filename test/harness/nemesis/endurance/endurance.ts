@@ -45,10 +45,10 @@ export class Endurance {
 
   async prepare(world: RealWorld, machines: readonly Machine[]): Promise<void> {
     this.#formedMs = this.#nowMs();
-    const init = { method: "PUT", body: `{"strong":true}` };
-    const heard = await world.send(SPARED, "/v1/buckets/redis-strong", init);
+    const init = { method: "PUT", body: `{"strong":false}` };
+    const heard = await world.send(SPARED, "/v1/buckets/redis-ordinary", init);
     if (typeof heard === "string" || heard.status !== 200)
-      throw new Error(`Cannot make the strong bucket for Redis: ${JSON.stringify(heard)}`);
+      throw new Error(`Cannot choose the ordinary bucket for Redis: ${JSON.stringify(heard)}`);
     for (const [index, { url }] of machines.entries())
       await this.redis.connect(new URL(url).hostname, this.#redisPorts[index]!);
   }

@@ -1,5 +1,6 @@
 /**
- * ioredis over TLS, on strings, counters and lists of an ordinary and a strong bucket.
+ * ioredis over TLS, on strings, counters and lists of two buckets. One is ordinary by choice. The other has no chosen
+ * kind, so the first command makes it strong.
  *
  * Each burst sends a few commands on one key through different nodes at once. Bursts do not wait for each other, so a
  * paused node does not stop the load. No command is sent twice.
@@ -14,7 +15,7 @@ import type { Call, CountCall, KeyCalls } from "../key-calls.ts";
 import type { Documents } from "./documents.ts";
 
 /** In the order of their database numbers. */
-export const REDIS_BUCKETS = ["redis-ordinary", "redis-strong"] as const;
+export const REDIS_BUCKETS = ["redis-ordinary", "redis-default"] as const;
 export type RedisBucket = (typeof REDIS_BUCKETS)[number];
 
 const TYPES = ["string", "counter", "list"] as const;
@@ -47,7 +48,7 @@ interface Reply extends Call {
 export class RedisClients {
   readonly calls: Record<RedisBucket, KeyCalls> = {
     "redis-ordinary": { registers: {}, counts: {}, lists: {} },
-    "redis-strong": { registers: {}, counts: {}, lists: {} },
+    "redis-default": { registers: {}, counts: {}, lists: {} },
   };
   /** The error replies that the manual does not name for a failure. */
   readonly strangeReplies = new Set<string>();

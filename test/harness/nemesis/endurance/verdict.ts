@@ -40,7 +40,7 @@ export function judgeEndurance(evidence: EnduranceEvidence): Verdict[] {
     key: "",
   }));
   return [
-    judgeKeys("Redis, strong bucket", redis["redis-strong"], []),
+    judgeKeys("Redis, bucket of no chosen kind", redis["redis-default"], []),
     judgeKeys("Redis, ordinary bucket", redis["redis-ordinary"], takeovers),
     { violations: strange, figures: [] },
     ...Object.entries(exercised).map(([what, count]) =>

@@ -1,0 +1,30 @@
+/** The texts about buckets whose Redis writes a cluster refuses, because they hold keys and have no chosen kind. */
+import type { Finding } from "./findings.ts";
+
+/** A report looks at this many such buckets. The others show once these have a kind. */
+export const UNCHOSEN_NAMED_MAX = 100;
+
+/** Both ways out, as a clause. */
+export function choiceRemedy(bucket: string): string {
+  return (
+    'copy it into a strong bucket (docs/from-redis.md, "From an ordinary bucket"), ' +
+    `or accept that risk with \`hutch buckets set ${bucket} --strong false\``
+  );
+}
+
+/** @param when the state of the cluster in which the writes are refused; "" for now */
+export function unchosenFinding(buckets: readonly string[], when: string): Finding {
+  const more = buckets.length >= UNCHOSEN_NAMED_MAX ? ", and perhaps more" : "";
+  return {
+    code: "redis-writes-refused",
+    severity: when === "" ? "problem" : "warning",
+    nodes: [],
+    message:
+      `Redis and Upstash writes ${when === "" ? "are" : `will be`} refused${when && ` ${when}`} in these buckets: ` +
+      `${buckets.join(", ")}${more}. They hold keys or tombstones, and have no chosen kind. ` +
+      "An ordinary bucket can lose acknowledged commands when a node fails.",
+    remedy: `For each one that such clients write to, ${choiceRemedy(buckets[0]!)}. Other requests are not affected.`,
+  };
+}
+
+export const AFTER_UPGRADE = "once all members run 0.12.0";
