@@ -7,12 +7,12 @@ export const UNCHOSEN_NAMED_MAX = 100;
 /** Both ways out, as a clause. */
 export function choiceRemedy(bucket: string): string {
   return (
-    'copy it into a strong bucket (docs/from-redis.md, "From an ordinary bucket"), ' +
+    "copy it into a strong bucket (see docs/from-redis.md), " +
     `or accept that risk with \`hutch buckets set ${bucket} --strong false\``
   );
 }
 
-/** @param when the state of the cluster in which the writes are refused; "" for now */
+/** It names each bucket, because each needs a step of its own. @param when the state of the cluster in which the writes are refused; "" for now */
 export function unchosenFinding(buckets: readonly string[], when: string): Finding {
   const more = buckets.length >= UNCHOSEN_NAMED_MAX ? ", and perhaps more" : "";
   return {
@@ -20,10 +20,9 @@ export function unchosenFinding(buckets: readonly string[], when: string): Findi
     severity: when === "" ? "problem" : "warning",
     nodes: [],
     message:
-      `Redis and Upstash writes ${when === "" ? "are" : `will be`} refused${when && ` ${when}`} in these buckets: ` +
-      `${buckets.join(", ")}${more}. They hold keys or tombstones, and have no chosen kind. ` +
-      "An ordinary bucket can lose acknowledged commands when a node fails.",
-    remedy: `For each one that such clients write to, ${choiceRemedy(buckets[0]!)}. Other requests are not affected.`,
+      `Redis writes ${when === "" ? "are refused" : `will be refused ${when}`} in these buckets: ` +
+      `${buckets.join(", ")}${more}. An ordinary bucket can lose commands.`,
+    remedy: `If Redis or Upstash clients write to one, ${choiceRemedy(buckets[0]!)}.`,
   };
 }
 

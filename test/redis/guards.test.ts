@@ -197,6 +197,8 @@ describe("the rate limit", () => {
 
 test("commands are in the series that alerts and dashboards read, at both doors", () => {
   const { cluster, clientOf, http, metric } = site();
+  const { buckets } = cluster.clusterOf(0).clients;
+  cluster.world.runUntil(buckets.set("app", "patch", { strong: false }));
   const client = clientOf("app");
   const count = (operation: string, outcome: string) =>
     metric(`hutch_http_kv_seconds_count{operation="${operation}",outcome="${outcome}"}`);

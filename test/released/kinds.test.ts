@@ -101,6 +101,8 @@ async function expectKindsUsable(send: Send): Promise<void> {
     expect(await patch(`${bucket}/map`, change)).toEqual(map);
   }
 
+  // The step of the changelog for a Redis database from before 0.12.0.
+  await ask("PATCH /v1/buckets/redis", jsonBody({ strong: false }));
   const redis = async (command: string): Promise<unknown> => {
     const response = await ask("POST /redis/redis", jsonBody(command.split(" ")));
     return ((await response.json()) as { result: unknown }).result;

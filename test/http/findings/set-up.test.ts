@@ -1,6 +1,7 @@
 /** The findings and notes about mistakes in the set-up. `test/e2e/set-up` follows their remedies on real nodes. */
 import { describe, expect, test } from "bun:test";
 import { type FindingsReport, NOTE_CODES } from "../../../src/administration/findings.ts";
+import { unchosenFinding } from "../../../src/administration/unchosen-kind.ts";
 import { authorityNotes } from "../../../src/http/findings/certificate-findings.ts";
 import { differenceFindings } from "../../../src/http/findings/difference-findings.ts";
 import { downRemedy } from "../../../src/http/findings/down-causes.ts";
@@ -184,6 +185,7 @@ describe("notes", () => {
         nodes,
         all.map(({ name }) => name),
       ),
+      unchosenFinding(["app", "app.db1"], "once a second node joins"),
     ];
     expect(notes.map(({ code }) => code)).toEqual([...NOTE_CODES]);
     for (const { message } of notes) expect(message.length).toBeLessThan(240);

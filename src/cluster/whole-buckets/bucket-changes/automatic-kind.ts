@@ -14,7 +14,7 @@ import { UNCHOSEN_NAMED_MAX, choiceRemedy } from "../../../administration/unchos
 import { unattended } from "../../../ports/logger.ts";
 import type { RequestGate } from "../../keys/request/request-gate.ts";
 import type { BucketEntry } from "../../local/buckets/bucket-entry.ts";
-import { FENCES_MAX, isKindChanging, kindIsChanging } from "../../local/buckets/bucket-fences.ts";
+import { FENCES_MAX, kindIsChanging } from "../../local/buckets/bucket-fences.ts";
 import { CONFIGURED_BUCKETS_MAX } from "../../local/buckets/bucket-limits.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
@@ -129,7 +129,7 @@ export class AutomaticKind {
     if (!(thrown instanceof HutchError) || thrown.retry === "no") return thrown;
     const { view } = this.#node;
     const [down] = view.down;
-    if (down === undefined && isKindChanging(thrown)) return thrown;
+    if (down === undefined && thrown.retry === "safe") return thrown;
     const why =
       down === undefined
         ? messageOf(thrown)

@@ -5,15 +5,17 @@ import { WriteBatch } from "../../../../src/storage/store.ts";
 import { makeLocalNode } from "../../../harness/parts/local-node.ts";
 import { OneNode, codeOf } from "../../../harness/parts/one-node.ts";
 
+const UNSET = { ...DEFAULT_BUCKET_PROPERTIES, kindChosen: false };
+
 test("any bucket works at once with the defaults, and is listed after its first write, also after a restart", async () => {
   let node = await OneNode.start();
-  expect(node.clients.buckets.properties("any")).toEqual(DEFAULT_BUCKET_PROPERTIES);
+  expect(node.clients.buckets.properties("any")).toEqual(UNSET);
   expect(node.clients.buckets.names()).toEqual([]);
   await node.put("k", "v", {}, "one");
   await node.clients.buckets.set("two", "put", { n: 1 });
   node = await node.restart();
   expect(node.clients.buckets.names()).toEqual(["one", "two"]);
-  expect(node.clients.buckets.properties("one")).toEqual(DEFAULT_BUCKET_PROPERTIES);
+  expect(node.clients.buckets.properties("one")).toEqual(UNSET);
   expect(node.clients.keys.effectiveN("one")).toBe(1);
 });
 
@@ -26,6 +28,7 @@ test("put replaces what was set, patch changes it, both survive a restart", asyn
   await node.clients.buckets.set("b", "put", { conflicts: "lww" });
   expect(node.clients.buckets.properties("b")).toEqual({
     ...DEFAULT_BUCKET_PROPERTIES,
+    kindChosen: true,
     conflicts: "lww",
   });
 });
@@ -47,7 +50,7 @@ test.each<[string, Partial<BucketProperties>]>([
 ])("%s is bad-property and changes nothing", async (_, properties) => {
   const node = await OneNode.start();
   expect(await codeOf(node.clients.buckets.set("b", "put", properties))).toBe("bad-property");
-  expect(node.clients.buckets.properties("b")).toEqual(DEFAULT_BUCKET_PROPERTIES);
+  expect(node.clients.buckets.properties("b")).toEqual(UNSET);
 });
 
 test("a bucket with a live key is not deleted; with deleted keys only it is, and forgets its properties", async () => {
@@ -60,7 +63,7 @@ test("a bucket with a live key is not deleted; with deleted keys only it is, and
   node.clock.advance(1000);
   await node.clients.buckets.delete("demo");
   expect(node.clients.buckets.names()).toEqual([]);
-  expect(node.clients.buckets.properties("demo")).toEqual(DEFAULT_BUCKET_PROPERTIES);
+  expect(node.clients.buckets.properties("demo")).toEqual(UNSET);
 });
 
 test("what is set of a bucket outlasts a first write at a node that has not heard of it, after a deletion too", async () => {
