@@ -7,7 +7,7 @@ export const UNCHOSEN_NAMED_MAX = 100;
 /** Both ways out, as a clause. */
 export function choiceRemedy(bucket: string): string {
   return (
-    "copy it into a strong bucket (see docs/from-redis.md), " +
+    "copy it into a strong bucket (docs/from-redis.md), " +
     `or accept that risk with \`hutch buckets set ${bucket} --strong false\``
   );
 }
@@ -21,8 +21,8 @@ export function unchosenFinding(buckets: readonly string[], when: string): Findi
     nodes: [],
     message:
       `Redis writes ${when === "" ? "are refused" : `will be refused ${when}`} in these buckets: ` +
-      `${buckets.join(", ")}${more}. An ordinary bucket can lose commands.`,
-    remedy: `If Redis or Upstash clients write to one, ${choiceRemedy(buckets[0]!)}.`,
+      `${buckets.join(", ")}${more}.`,
+    remedy: `Such an ordinary bucket can lose commands. For Redis clients, ${choiceRemedy(buckets[0]!)}.`,
   };
 }
 
