@@ -12,18 +12,20 @@ export function choiceRemedy(bucket: string): string {
   );
 }
 
-/** It names each bucket, because each needs a step of its own. @param when the state of the cluster in which the writes are refused; "" for now */
+/**
+ * It names each bucket, because each needs a step of its own.
+ *
+ * @param when the time from which the writes are refused; "" for now
+ */
 export function unchosenFinding(buckets: readonly string[], when: string): Finding {
-  const more = buckets.length >= UNCHOSEN_NAMED_MAX ? ", and perhaps more" : "";
+  const more = buckets.length >= UNCHOSEN_NAMED_MAX ? " and perhaps more" : "";
   return {
     code: "redis-writes-refused",
     severity: when === "" ? "problem" : "warning",
     nodes: [],
-    message:
-      `Redis writes ${when === "" ? "are refused" : `will be refused ${when}`} in these buckets: ` +
-      `${buckets.join(", ")}${more}.`,
+    message: `Redis writes to ${buckets.join(", ")}${more} ${when === "" ? "are refused" : `will be refused ${when}`}.`,
     remedy: `Such an ordinary bucket can lose commands. For Redis clients, ${choiceRemedy(buckets[0]!)}.`,
   };
 }
 
-export const AFTER_UPGRADE = "once all members run 0.12.0";
+export const AFTER_UPGRADE = "after the upgrade";

@@ -169,7 +169,7 @@ describe.each(["a key", "a tombstone"])("a bucket with %s and no chosen kind", (
   test("is readable in a cluster, which refuses Redis writes until the operator accepts the risk", () => {
     const { redis, ask, set, report } = occupied(3);
     expect(named(report().findings)).toMatchObject([
-      { severity: "problem", message: expect.stringContaining(": app.") },
+      { severity: "problem", message: expect.stringContaining("to app are") },
     ]);
     for (const command of ["SET a 1", "INCR old", "MSET a 1 b 2"])
       expect(redis(command)[0]).toMatch(REFUSED);
@@ -207,7 +207,7 @@ describe.each(["a key", "a tombstone"])("a bucket with %s and no chosen kind", (
     expect(ask("POST", "/redis/upstash", ["INCR", "a"]).status).toBe(200);
     ask("PATCH", "/v1/buckets/empty", { ttl: 5 });
     expect(named(report().findings)).toMatchObject([
-      { severity: "warning", message: expect.stringContaining(": app, upstash.") },
+      { severity: "warning", message: expect.stringContaining("to app, upstash will") },
     ]);
     expect(cluster.json(0, "/v1/cluster/can-stop").refusedDatabases).toEqual(["app", "upstash"]);
     expect(codeOf(ask("PATCH", "/v1/buckets/locks", { strong: true, readOnly: true }))).toBe(

@@ -116,8 +116,8 @@ testUnless(lackingHistory(RELEASE))(
         await untilAllUp(cluster);
         for (const writer of writers) writer.start("old");
         for (const writer of writers) await writer.untilMore();
-        expect((await canStop(0)).stderr).toContain("buckets: app, app.db1, forgotten.");
-        expect(await run("doctor", { exitCode: 1 })).toContain("buckets: app, app.db1, forgotten.");
+        expect((await canStop(0)).stderr).toContain("to app, app.db1, forgotten will");
+        expect(await run("doctor", { exitCode: 1 })).toContain("to app, app.db1, forgotten will");
 
         const old = { checkout: released };
         await run("buckets set app.db1 --strong false", old);
@@ -134,9 +134,9 @@ testUnless(lackingHistory(RELEASE))(
 
         for (const node of NODES) {
           const { stderr } = await canStop(node);
-          if (node > 0) expect(stderr).toContain("buckets: forgotten.");
+          if (node > 0) expect(stderr).toContain("to forgotten will");
           if (node === 2)
-            expect(await run("doctor", { exitCode: 1 })).toContain("buckets: forgotten.");
+            expect(await run("doctor", { exitCode: 1 })).toContain("to forgotten will");
           for (const writer of writers) await writer.untilMore();
           expect(writers.flatMap(({ refusals }) => refusals)).toEqual([]);
           await restart(node, ROOT);
@@ -146,9 +146,7 @@ testUnless(lackingHistory(RELEASE))(
           () => forgotten.refusals,
           ({ length }) => length > 0,
         );
-        expect(await run("doctor", { exitCode: 1 })).toContain(
-          "are refused in these buckets: forgotten.",
-        );
+        expect(await run("doctor", { exitCode: 1 })).toContain("to forgotten are refused");
         await run("buckets set forgotten --strong false");
         for (const writer of writers) await writer.untilMore();
         await Promise.all(writers.map((writer) => writer.stop()));
