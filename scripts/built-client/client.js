@@ -207,6 +207,37 @@ async function collected(stream) {
   return new Uint8Array(await new Response(stream).arrayBuffer());
 }
 
+// src/base/text/lost-options.ts
+var EXPIRY = /^(?:[ep]x(?:at)?$|(?:default|keep)?ttl|expir|maxage$)/;
+var WRITES = ["store", "delete", "purge"];
+var RULES = [
+  [EXPIRY, ["store", "handle"], 'give "ttl" to each write or to ensure(), in seconds or as "5m"'],
+  [/^(?:nx|(?:allow)?overwrite)$/, WRITES, 'put() takes ifNoneMatch: "*"'],
+  [/^(?:xx$|cas$|etag$|condition|if|onlyif)/, WRITES, "put() and delete() take ifMatch"],
+  [/^dot$/, ["delete"], "a delete takes all siblings"],
+  [/^dryrun$/, [...WRITES, "handle"], "only deletePrefix() has a dry run"],
+  [
+    /^(?:(?:key)?prefix|namespace|base)$/,
+    ["purge", "select", "handle"],
+    'put it into each key, or into the "prefix" of a listing'
+  ],
+  [
+    /^(?:match|pattern|filter|keys?|start(?:after)?|end|after|before|from|until|[gl]te?|olderthan)$/,
+    ["purge", "select"],
+    "select the keys by their prefix, or in your own code"
+  ]
+];
+function lostOptionMistake(name, options, obeyed, effect, where) {
+  const [word, value] = [name.toLowerCase().replace(/[_-]/g, ""), Reflect.get(options, name)];
+  if (word.endsWith("overwrite") ? value !== false : !value)
+    return "";
+  const expires = obeyed.some((other) => EXPIRY.test(other) && Reflect.get(options, other));
+  if (expires && EXPIRY.test(word))
+    return "";
+  const rule = RULES.find(([names, effects]) => names.test(word) && effects.includes(effect));
+  return rule ? `Cannot obey the option "${name}" of ${where}: ${rule[2]}; or leave it out` : "";
+}
+
 // src/client/values/known-options.ts
 var CALL = ["signal", "timeoutMs", "consistency"];
 var READ = [...CALL, "maxStalenessMs", "resolve", "writeBack", "touch"];
@@ -258,37 +289,54 @@ var KNOWN_OPTIONS = {
   ],
   bucket: ["codec", "resolve", "consistency", "maxStalenessMs"]
 };
-var EXPIRY = /^(?:ttl|[ep]x(?:at)?|expiration(?:Ttl)?|expires?(?:In|At))$/i;
-var ADVICE = [
-  [EXPIRY, '; give "ttl" to each write or to ensure(), in seconds or as "5m"'],
-  [/^nx$/i, '; use ifNoneMatch: "*"'],
-  [/^xx$/i, '; use ifMatch: "*"']
-];
-function warnOfUnknownOptions(options, owner, platform, hasResolver = false) {
+var EFFECTS = {
+  touch: "store",
+  getOrSet: "store",
+  put: "store",
+  add: "store",
+  upload: "store",
+  patch: "store",
+  update: "store",
+  lease: "store",
+  batch: "store",
+  ensure: "store",
+  delete: "delete",
+  deletePrefix: "purge",
+  list: "select",
+  keys: "select",
+  entries: "select",
+  watch: "select",
+  client: "handle",
+  bucket: "handle"
+};
+function checkOptions(options, owner, platform, hasResolver = false) {
+  const [known, effect] = [KNOWN_OPTIONS[owner], EFFECTS[owner]];
+  const where = owner === "client" ? "the client" : `${owner}()`;
+  const hasNullPrefix = Object(options).prefix === null && owner !== "deletePrefix";
+  if (hasNullPrefix && known.includes("prefix") || effect === "select" && Object(options) !== options)
+    refuse(`Cannot use the prefix of ${where}: want a string; leave it out if you mean none`);
+  if (effect === "store" && /string|number/.test(typeof options))
+    refuse(`Cannot use a ${typeof options} as the options of ${where}: pass a TTL as { ttl: "5m" }`);
   if (typeof options !== "object")
     return;
-  const known = KNOWN_OPTIONS[owner];
   for (const name in options) {
     if (name === "metadata")
       warnOfLostMetadata(Reflect.get(options, name), platform);
-    if (name === "prefix" && Reflect.get(options, name) === null)
-      warnOfNullPrefix(owner, platform);
     if (known.includes(name) || Reflect.get(options, name) === undefined)
       continue;
     if ("kind" in options && ENTRY.includes(name))
       continue;
     if (known === READ && VALUE.includes(name) && (hasResolver || ("resolve" in options)))
       continue;
-    const where = owner === "client" ? "the client" : `${owner}()`;
-    const advice = ADVICE.find(([names]) => names.test(name))?.[1] ?? "";
-    platform.warn?.(`the option "${name}" of ${where} has no effect${advice}`);
+    const isOfResult = name === "etag" && "context" in options;
+    if (effect && !isOfResult)
+      refuse(lostOptionMistake(name, options, known, effect, where));
+    platform.warn?.(`the option "${name}" of ${where} has no effect`);
   }
 }
-function warnOfNullPrefix(owner, platform) {
-  if (owner === "deletePrefix" || !KNOWN_OPTIONS[owner].includes("prefix"))
-    return;
-  const effect = owner === "add" ? "the key gets no prefix" : "it selects all keys of the bucket";
-  platform.warn?.(`the option "prefix" of ${owner}() is null, so ${effect}; omit it if you mean that`);
+function refuse(mistake) {
+  if (mistake !== "")
+    throw new RequestError("bad-request", mistake);
 }
 function warnOfLostMetadata(metadata, platform) {
   for (const [name, value] of Object.entries(metadata ?? {}))
@@ -1082,6 +1130,13 @@ class RecentReads {
       return loadAnew();
     return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
   }
+  async readAlone(boundMs, load) {
+    return (await load(this.#allowedMs(boundMs, this.#writtenMs))).result;
+  }
+  #allowedMs(boundMs, writtenMs) {
+    const sinceWriteMs = this.#clock.monoMs() - writtenMs;
+    return Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
+  }
   written(key) {
     this.#writtenMs = this.#clock.monoMs();
     if (key === undefined)
@@ -1104,10 +1159,8 @@ class RecentReads {
     return entry;
   }
   #load(name, entry, boundMs, timeoutMs, load) {
-    const clock = this.#clock;
-    const sinceWriteMs = clock.monoMs() - entry.notBeforeMs;
-    const allowedMs = Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
-    const age = new Age(clock);
+    const allowedMs = this.#allowedMs(boundMs, entry.notBeforeMs);
+    const age = new Age(this.#clock);
     age.add(allowedMs);
     const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
       const addedMs = Math.min(ageMs, allowedMs);
@@ -1721,12 +1774,14 @@ class GetOrSet {
   #options;
   #place;
   #unwritten;
+  #token;
   #miss;
   constructor(calls, target, options) {
     const { unwritten } = calls;
     this.#calls = calls;
     this.#target = target;
     this.#options = options;
+    this.#token = attempt(RequestError, () => calls.transport.attempts.token);
     this.#place = `${target.bucket}/${target.key}`;
     this.#unwritten = unwritten.get(this.#place) ?? { userCount: 0 };
     unwritten.set(this.#place, this.#unwritten);
@@ -1739,7 +1794,7 @@ class GetOrSet {
       const hit = await this.#read(this.#options);
       if (hit)
         return hit.value;
-      const isAlone = this.#hasBadKey || this.#calls.areApart && !this.#miss;
+      const isAlone = this.#hasBadKey || this.#isApartFrom(round) && !this.#miss;
       let computed = await (isAlone ? this.#lead(compute) : this.#share(round, compute));
       if (!computed) {
         const stored = await this.#readAgain();
@@ -1755,6 +1810,11 @@ class GetOrSet {
         return;
       return this.#target.codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded.slice());
     });
+  }
+  #isApartFrom({ computed, token }) {
+    const { areApart, transport } = this.#calls;
+    const hasOtherToken = computed !== undefined && token !== this.#token;
+    return areApart || hasOtherToken || !transport.attempts.mayShare(this.#token);
   }
   get #hasBadKey() {
     return attempt(RequestError, () => sentKey(this.#target.key)) === undefined;
@@ -1823,7 +1883,7 @@ class GetOrSet {
   async #share(round, compute, takeoverCount = 0, hasPresumedAbort = false) {
     if (!round.computed)
       return this.#lead(compute, round);
-    const [{ signal }, { areApart }] = [this.#options, this.#calls];
+    const [{ signal }, areApart] = [this.#options, this.#isApartFrom(round)];
     try {
       const computed = await unlessAborted(round.computed, signal);
       return areApart ? undefined : computed;
@@ -1842,6 +1902,7 @@ class GetOrSet {
   }
   #lead(compute, round = { untilMs: -Infinity }) {
     round.signal = this.#options.signal;
+    round.token = this.#token;
     round.computed = this.#using(() => this.#compute(compute)).finally(() => round.untilMs = -Infinity);
     return unlessAborted(round.computed, round.signal);
   }
@@ -2003,7 +2064,7 @@ class ItemHeaders extends Map {
 var waitingWrites = new WeakMap;
 async function sendChain(calls, bucket, key, turn) {
   const [writes, items] = chainFrom(turn, calls.chainLengthMax(bucket));
-  if (writes.length < 2)
+  if (writes.length < 2 || !calls.transport.attempts.mayShare(writes[0].token))
     return;
   const results = [];
   const read = async (response) => {
@@ -2753,11 +2814,11 @@ class Bucket {
     return this.#calls.key(this.name, key, request, this.#callOptions(options, "has"), readPresence);
   }
   async touch(key, options = {}) {
-    options = this.#writeOptions(options, "touch");
+    options = arguments.length > 2 ? takeOptions(options) : this.#callOptions(options, "touch");
     return this.#calls.touch(this.name, key, options.ttl, options, readPresence);
   }
   async getOrSet(key, compute, options = {}) {
-    options = this.#writeOptions(options, "getOrSet");
+    options = this.#callOptions(options, "getOrSet");
     const own = new Bucket(this.name, this.#calls, this.#options);
     const target = {
       bucket: this.name,
@@ -2769,20 +2830,15 @@ class Bucket {
     };
     return new GetOrSet(this.#calls, target, options).run(compute);
   }
-  #writeOptions(options, method) {
-    if (typeof options === "string" || typeof options === "number")
-      this.#calls.platform.warn?.(`a ${typeof options} in place of the options has no effect; pass a TTL as { ttl: "5m" }`);
-    return this.#callOptions(options, method);
-  }
   #rangeOptions(options, method) {
     return typeof options === "string" ? { prefix: options } : this.#callOptions(options, method);
   }
   #callOptions(options, method) {
-    warnOfUnknownOptions(options, method, this.#calls.platform, !!this.#options.resolve);
+    checkOptions(options, method, this.#calls.platform, !!this.#options.resolve);
     return takeOptions(options);
   }
   async put(key, value, options = {}) {
-    options = this.#writeOptions(options, "put");
+    options = this.#callOptions(options, "put");
     const [body, write] = this.#contentOf(value, options);
     return this.#inTurn(key, (turn) => this.#writes.send(key, write, body, turn));
   }
@@ -2804,7 +2860,7 @@ class Bucket {
       onProgress,
       timeoutMs = UPLOAD_SILENT_MS,
       ...others
-    } = this.#writeOptions(options, "upload");
+    } = this.#callOptions(options, "upload");
     const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
     const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
     const write = { ...others, timeoutMs, contentType };
@@ -2831,11 +2887,11 @@ class Bucket {
   delete(key, options = {}) {
     return this.#inTurn(key, (turn) => this.#writes.send(key, this.#callOptions(options, "delete"), undefined, turn));
   }
-  deletePrefix(prefix, options = {}) {
+  async deletePrefix(prefix, options = {}) {
     return deleteByPrefix(this.#calls, this.name, prefix, this.#callOptions(options, "deletePrefix"));
   }
   async patch(key, change, options = {}) {
-    options = this.#writeOptions(options, "patch");
+    options = this.#callOptions(options, "patch");
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
@@ -2857,12 +2913,12 @@ class Bucket {
     return entry.value;
   }
   async add(value, options = {}) {
-    options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options, "add");
+    options = arguments.length > 2 ? takeOptions(options) : this.#callOptions(options, "add");
     const [content, write] = this.#contentOf(value, options);
     return this.#writes.add(write, content);
   }
   update(key, change, options = {}) {
-    return this.#inTurn(key, (turn) => this.#update(key, change, this.#writeOptions(options, "update"), turn));
+    return this.#inTurn(key, (turn) => this.#update(key, change, this.#callOptions(options, "update"), turn));
   }
   async #update(key, change, options, turn) {
     const { resolve: _, writeBack: __, ...write } = options;
@@ -2892,13 +2948,13 @@ class Bucket {
       await sleep(platform, platform.random() * pauseMsMax, options.signal);
     }
   }
-  lease(key, options = {}) {
+  async lease(key, options = {}) {
     const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
     const target = {
       put: (_, value, write) => (write.ifMatch ? texts.#writes.send(key, write, value) : texts.#inTurn(key, (turn) => texts.#writes.send(key, write, value, turn))).catch(throwWithoutAdvice),
       delete: (_, write) => texts.delete(key, write).catch(throwWithoutAdvice)
     };
-    return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options, "lease"));
+    return Lease.take(target, this.#calls.platform, key, this.#callOptions(options, "lease"));
   }
   async list(options = {}) {
     return listedPage(await this.#page(this.#rangeOptions(options, "list"), false, false));
@@ -3012,32 +3068,624 @@ class Bucket {
 // src/client/transport/address-check.ts
 var ROUND_EVERY_MS = 30000;
 var ROUND_URLS_MAX = 16;
+var BUCKET_IN_PATH = /^\/v1\/(?:kv|touch|buckets|deletions|watch|import|export|backup|restore)(?:64)?\/([^/?]+)/;
+var checkedLists = new RecentMap;
 
 class AddressCheck {
   #platform;
   #urls;
+  #listName;
+  #verdicts = new RecentMap;
+  #firstWaitMs;
+  #firstWait;
   #dueMs = -Infinity;
-  constructor(platform, urls) {
+  #split;
+  constructor(platform, urls, firstWaitMs = 0) {
     this.#platform = platform;
     this.#urls = [...urls];
+    this.#listName = urls.join();
+    this.#firstWaitMs = checkedLists.get(this.#listName) ? 0 : firstWaitMs;
+  }
+  get isInDoubt() {
+    return this.#firstWaitMs > 0 || this.#split !== undefined;
   }
   runIfDue(nowMs) {
     if (nowMs < this.#dueMs)
       return;
     this.#dueMs = nowMs + ROUND_EVERY_MS;
-    this.#run();
+    return this.#run();
+  }
+  async admit(request, token, waitMsMax, signal) {
+    const platform = this.#platform;
+    const within = (work, ms) => inTime(platform, work, ms).catch(() => {
+      return;
+    });
+    const round = this.runIfDue(platform.nowMs());
+    if (this.#firstWaitMs > 0) {
+      this.#firstWait ??= within(Promise.resolve(round), this.#firstWaitMs).then(() => this.#firstWaitMs = 0);
+      await unlessAborted(within(this.#firstWait, waitMsMax), signal);
+    }
+    const [split, bucket] = [this.#split, request.bucket ?? BUCKET_IN_PATH.exec(request.path)?.[1]];
+    if (split === undefined || bucket === undefined)
+      return;
+    const verdict = this.#verdictOn(bucket, split, token());
+    if (verdict.asking)
+      await unlessAborted(within(verdict.asking, waitMsMax), signal);
+    if (!verdict.isUnlinked)
+      return;
+    throw new RequestError("bad-config", `Cannot use bucket "${bucket}": it is not linked, and the addresses are of different clusters: ` + `${split.text}; list the addresses of only one cluster, or join the bucket with \`hutch link\``);
   }
   async #run() {
-    const urls = this.#urls.slice(0, ROUND_URLS_MAX);
-    if (urls.length < this.#urls.length)
-      this.#urls.push(...this.#urls.splice(0, urls.length - 1));
-    const responses = await Promise.all(urls.map((url) => probe(this.#platform, `${url}/healthz`)));
-    const clusters = differentClusters(urls.map(shownUrl), responses.map(clusterTagIn));
-    if (clusters === "")
+    const turn = this.#urls.slice(0, ROUND_URLS_MAX);
+    if (turn.length < this.#urls.length)
+      this.#urls.push(...this.#urls.splice(0, turn.length - 1));
+    const known = this.#split?.urls ?? [];
+    const urls = [...new Set([...known, ...turn])];
+    const tags = urls.map(() => {
       return;
-    this.#dueMs = Infinity;
-    this.#platform.warn?.(`the urls are of different clusters, so keys are split between them: ${clusters}; ` + "list the addresses of only one cluster");
+    });
+    const probes = urls.map(async (url, at) => {
+      tags[at] = clusterTagIn(await probe(this.#platform, `${url}/healthz`));
+      const text = differentClusters(urls.map(shownUrl), tags);
+      const firsts = urls.filter((_, each) => tags[each] && tags.indexOf(tags[each]) === each);
+      if (text !== "")
+        this.#noteSplit({ urls: firsts, text });
+    });
+    await Promise.all(probes);
+    if (differentClusters(urls, tags) !== "" || known.some((_, at) => !tags[at]))
+      return;
+    this.#split = undefined;
+    checkedLists.set(this.#listName, true);
   }
+  #noteSplit(split) {
+    if (this.#split === undefined)
+      this.#platform.warn?.(`the urls are of different clusters, which share only the keys of linked buckets: ${split.text}; ` + "list the addresses of only one cluster, unless you fail over between them");
+    this.#split = split;
+    checkedLists.delete(this.#listName);
+  }
+  #verdictOn(bucket, { urls }, token) {
+    const [known, nowMs] = [this.#verdicts.get(bucket), this.#platform.nowMs()];
+    const verdict = known ?? { isUnlinked: false, dueMs: nowMs };
+    if (nowMs < verdict.dueMs)
+      return verdict;
+    const init = requestInit({ method: "GET", path: "" }, { Authorization: token && `Bearer ${token}` });
+    verdict.dueMs = nowMs + ROUND_EVERY_MS;
+    this.#verdicts.set(bucket, verdict);
+    const asking = Promise.all(urls.map((url) => this.#isLinkedAt(url, bucket, init))).then((links) => {
+      if (links.filter((isLinked) => isLinked === false).length > 1)
+        verdict.isUnlinked = true;
+      else if (links.includes(true))
+        verdict.isUnlinked = false;
+      verdict.asking = undefined;
+    });
+    if (known === undefined)
+      verdict.asking = asking;
+    return verdict;
+  }
+  #isLinkedAt(url, bucket, init) {
+    const controller = new AbortController;
+    const ask = async () => {
+      const address = `${url}/v1/buckets/${bucket}`;
+      const response = await this.#platform.send(address, { ...init, signal: controller.signal });
+      const { links } = Object(await response.json());
+      return response.ok && Array.isArray(links) ? links.length > 0 : undefined;
+    };
+    return inTime(this.#platform, ask(), PROBE_MS).catch(() => void controller.abort());
+  }
+}
+
+// src/base/tokens-off.ts
+var TOKENS_HEADER = "X-Tokens";
+var TOKENS_OFF = "off";
+
+// src/client/transport/retry-budget.ts
+var SHARE = 0.2;
+var PER_SECOND = 10;
+var BALANCE_MAX = 2000;
+
+class RetryBudget {
+  #balance = PER_SECOND;
+  #paidMs;
+  constructor(nowMs) {
+    this.#paidMs = nowMs;
+  }
+  pay() {
+    this.#balance = Math.min(this.#balance + SHARE, BALANCE_MAX);
+  }
+  take(nowMs) {
+    const owed = (nowMs - this.#paidMs) / 1000 * PER_SECOND;
+    if (this.#balance < PER_SECOND)
+      this.#balance = Math.min(this.#balance + owed, PER_SECOND);
+    this.#paidMs = nowMs;
+    if (this.#balance < 1)
+      return false;
+    this.#balance--;
+    return true;
+  }
+}
+
+// src/client/transport/node-path.ts
+var HANDICAPS = { none: 0, far: 1, distant: 2, lossy: 3, stalling: 4, "cut-off": 5 };
+var DISTANT_MS = 20;
+var SLOW_CALLS_MIN = 16;
+var STALL_MS_MIN = 150;
+var WINDOW_CALLS = 100;
+var STALLS_MIN = 2.2;
+var STALLS_RATIO = 4;
+var CLEAN_PROBES_MIN = 50;
+var CLEAN_PROBES_MAX = 800;
+var PROBE_SOON_MS = 100;
+var PROBE_LATER_MS = 3000;
+
+class NodePath {
+  distanceMs = 0;
+  #trouble;
+  #probesMs = [0, 0, 0];
+  #probeDueMs = -Infinity;
+  #slowCallCount = 0;
+  #recentCalls = 0;
+  #recentStalls = 0;
+  #stalledAtMs = -Infinity;
+  #cleanProbesLeft = 0;
+  #cleanProbesWanted = CLEAN_PROBES_MIN;
+  #callsSinceVerdict = Infinity;
+  handicap(nearestMs) {
+    return Math.max(HANDICAPS[this.#trouble ?? "none"], this.distanceMs > 2 * nearestMs + DISTANT_MS ? HANDICAPS.distant : 0, this.#cleanProbesLeft > 0 ? HANDICAPS.stalling : 0);
+  }
+  reported(trouble) {
+    if (trouble === "far" || trouble === "lossy" || trouble === "cut-off")
+      this.#trouble = trouble;
+  }
+  called(latencyMs) {
+    this.distanceMs = Math.min(this.distanceMs, latencyMs);
+    this.#slowCallCount = latencyMs > DISTANT_MS ? this.#slowCallCount + 1 : 0;
+    this.#recentCalls += 1 - this.#recentCalls / WINDOW_CALLS;
+    this.#recentStalls -= this.#recentStalls / WINDOW_CALLS;
+    this.#callsSinceVerdict++;
+  }
+  stalled(startMs, nowMs, others) {
+    if (startMs < this.#stalledAtMs || this.#cleanProbesLeft > 0)
+      return;
+    this.#stalledAtMs = nowMs;
+    if (++this.#recentStalls < STALLS_MIN)
+      return;
+    const shares = others.filter((path) => path.#recentCalls > 0).map((path) => path.#stallShare);
+    const usualShare = shares.sort((a, b) => a - b)[shares.length >> 1] ?? Infinity;
+    if (this.#stallShare <= STALLS_RATIO * usualShare)
+      return;
+    const isRelapse = this.#callsSinceVerdict < 2 * WINDOW_CALLS;
+    const wanted = isRelapse ? 2 * this.#cleanProbesWanted : CLEAN_PROBES_MIN;
+    this.#cleanProbesLeft = this.#cleanProbesWanted = Math.min(wanted, CLEAN_PROBES_MAX);
+    this.#callsSinceVerdict = 0;
+  }
+  get #stallShare() {
+    return this.#recentStalls / Math.max(this.#recentCalls, 1);
+  }
+  takeProbe(nowMs) {
+    const mayBeDistant = this.#slowCallCount >= SLOW_CALLS_MIN || this.distanceMs > DISTANT_MS;
+    const isWanted = mayBeDistant || this.#trouble !== undefined || this.#cleanProbesLeft > 0;
+    if (!isWanted || nowMs < this.#probeDueMs)
+      return false;
+    this.#probeDueMs = nowMs + PROBE_LATER_MS;
+    return true;
+  }
+  probed(latencyMs, trouble, nowMs) {
+    this.#trouble = undefined;
+    this.reported(trouble);
+    this.#probesMs = [...this.#probesMs.slice(1), latencyMs];
+    this.distanceMs = Math.min(...this.#probesMs);
+    const excessMs = latencyMs - this.distanceMs;
+    if (this.#cleanProbesLeft > 0 && excessMs >= STALL_MS_MIN) {
+      this.#cleanProbesLeft = this.#cleanProbesWanted;
+      return;
+    }
+    if (this.#cleanProbesLeft > 0 && --this.#cleanProbesLeft === 0)
+      this.#recentStalls = 0;
+    if (this.#cleanProbesLeft > 0 || excessMs > DISTANT_MS)
+      this.#probeDueMs = nowMs + PROBE_SOON_MS;
+  }
+}
+
+// src/client/transport/fetch-room.ts
+var CALLS_SHARE = 3 / 4;
+var calls = new CallQueue;
+var watchCounts = new Map;
+async function inRoom({ fetchLimit }, request) {
+  if (!fetchLimit || fetchLimit.isPerNode)
+    return request();
+  if (!calls.enter(CALLS_SHARE * (fetchLimit.count - (watchCounts.get("") ?? 0))))
+    await new Promise((resolve) => calls.wait(resolve, false));
+  try {
+    return await request();
+  } finally {
+    calls.leave();
+  }
+}
+function countWatch({ platform, pool }, signal) {
+  const { fetchLimit } = platform;
+  const place = fetchLimit?.isPerNode ? pool.firstUrl : "";
+  if (!fetchLimit)
+    return;
+  const count = watchCounts.get(place) ?? 0;
+  if (count > 0 && count + 1 >= fetchLimit.count * (place ? pool.size : 1)) {
+    const advice = `the last request of ${fetchLimit.name}; watch a prefix`;
+    if (!place.startsWith("https:"))
+      throw new RequestError("bad-config", `Cannot watch: ${count} are open, and it would take ${advice}`);
+    platform.warn?.(`without a proxy with HTTP/2, calls hang because watches take ${advice}`);
+  }
+  watchCounts.set(place, count + 1);
+  let isCounted = true;
+  const leave = () => {
+    if (isCounted)
+      watchCounts.set(place, watchCounts.get(place) - 1);
+    isCounted = false;
+    stopListening();
+  };
+  const stopListening = whenAborted(signal, leave);
+  return leave;
+}
+
+// src/client/transport/outbox.ts
+var ALONE_MS = 1e4;
+var PASSING_STATUSES = [408, 429, 500];
+
+class Outbox {
+  #options;
+  #node;
+  #aloneUntilMs = new RecentMap;
+  #open = new Map;
+  constructor(options, node) {
+    this.#options = options;
+    this.#node = node;
+  }
+  send({ request, call, attemptMs }, init, sent) {
+    const { platform } = this.#options;
+    const { Authorization: token, ...headers } = init.headers;
+    const signal = call.isWrite ? call.signal : undefined;
+    if (call.isWrite)
+      headers[PATIENCE_HEADER] = `${Math.ceil(attemptMs)}`;
+    const route = request.method + request.path.split("/", 4)[3];
+    const isAlone = (this.#aloneUntilMs.get(route) ?? 0) > platform.nowMs();
+    const item = isAlone ? undefined : batchItem(request, headers);
+    return new Promise((resolve, reject) => {
+      if (!item)
+        return resolve(undefined);
+      let batch = this.#open.get(signal);
+      if (!batch || batch.token !== token || !batch.fits(item)) {
+        const next = batch = { token, signal, items: [], fits: batchSpace() };
+        this.#open.set(signal, next);
+        next.fits(item);
+        platform.atEndOfTurn(() => void inRoom(platform, () => this.#exchange(next)));
+      }
+      batch.items.push({ ...item, sent, route, resolve, reject });
+    });
+  }
+  async #exchange(batch) {
+    if (this.#open.get(batch.signal) === batch)
+      this.#open.delete(batch.signal);
+    const { platform, pool } = this.#options;
+    const items = batch.items.filter(({ sent }) => !sent.isCancelled);
+    if (items.length < 2)
+      return items[0]?.resolve(undefined);
+    const [pending, controller] = [new Set(items), new AbortController];
+    for (const item of items)
+      item.sent.onCancel = () => {
+        if (pending.delete(item) && pending.size === 0)
+          controller.abort();
+      };
+    try {
+      const request = batchRequest(items);
+      const init = requestInit(request, { Authorization: batch.token });
+      init.signal = controller.signal;
+      const response = await platform.send(this.#node.url + request.path, init);
+      if (response.status !== 200 || !response.headers.has("X-Node")) {
+        const shared = await this.#refused(response);
+        if (shared)
+          for (const item of items)
+            this.#keepAlone(item);
+        for (const { resolve } of pending)
+          resolve(shared);
+        return;
+      }
+      const { cohort } = items[0].sent;
+      watchBody(response, () => pool.received(this.#node, cohort, platform.nowMs()));
+      await readResults(response, (index, result) => {
+        const item = items[index];
+        if (!result)
+          this.#keepAlone(item);
+        if (pending.delete(item))
+          item.resolve(result);
+      });
+      if (pending.size > 0)
+        throw new Error("the response ended too early");
+    } catch (thrown) {
+      if (endsPrerender(thrown))
+        for (const { resolve } of pending)
+          resolve(undefined);
+      else
+        for (const { reject } of pending)
+          reject(thrown);
+      controller.abort();
+    }
+  }
+  #keepAlone({ route }) {
+    this.#aloneUntilMs.set(route, this.#options.platform.nowMs() + ALONE_MS);
+  }
+  async #refused(response) {
+    const { status, headers } = response;
+    const body = new Uint8Array(await response.arrayBuffer());
+    if (headers.has("X-Node"))
+      return;
+    if (status >= 502 || PASSING_STATUSES.includes(status))
+      return itemResponse(response, body);
+    this.#options.isCoalescing = false;
+    return;
+  }
+}
+
+// src/client/transport/race.ts
+class Race {
+  all = [];
+  #leader;
+  #wasLed = false;
+  get leader() {
+    return this.#leader;
+  }
+  lead(sent) {
+    if (this.#wasLed || sent.isCancelled)
+      return;
+    this.#wasLed = true;
+    this.#leader = sent;
+    this.cancel(undefined, sent);
+  }
+  endLead() {
+    const leader = this.#leader;
+    this.#leader = undefined;
+    if (leader === undefined || leader.isCancelled)
+      return [];
+    return this.all.splice(0, Infinity, leader).filter((sent) => sent !== leader);
+  }
+  cancel(reason, winner) {
+    for (const sent of this.all) {
+      if (sent === winner || sent.isCancelled)
+        continue;
+      sent.isCancelled = true;
+      sent.onCancel?.(reason);
+    }
+  }
+}
+
+// src/client/transport/attempts.ts
+var SLOW_FACTOR = 4;
+var SLOW_MS_MIN = 250;
+var LATENCY_WEIGHT = 1 / 16;
+var HEDGES_MAX = 2;
+var BODY_SILENT_MS_MAX = 1000;
+var FEW = 4;
+var MOVE_MS_MIN = 1000;
+var NODE_TIMEOUT_MS = 2000;
+var NODE_TIMEOUT_MS_MAX = 60000;
+var ANSWER_MS_MAX = 100;
+var BODY_BYTES_MAX2 = 2 * 1024 * 1024;
+var PRESUMED_BYTES_PER_MS = BODY_BYTES_MAX2 / 5000;
+var BATCH_INIT = { method: "POST" };
+var respondingUrls = new RecentMap;
+
+class Attempts {
+  #options;
+  #hedges;
+  #usualMs = [0, 0];
+  #outboxes = new Map;
+  constructor(options) {
+    this.#options = options;
+    this.#hedges = new RetryBudget(options.platform.nowMs());
+  }
+  get token() {
+    const { token = "" } = this.#options;
+    try {
+      return (typeof token === "function" ? token() : token) ?? "";
+    } catch (cause) {
+      const detail = `Cannot get a token: ${messageOf(cause)}`;
+      throw new RequestError("unauthenticated", detail, { status: -1, retry: "safe", cause });
+    }
+  }
+  mayShare(token, node) {
+    const { isSharingForced, pool } = this.#options;
+    return !!(token || isSharingForced || (node ?? pool).areTokensOff);
+  }
+  run(running, first, read, onProgress) {
+    const { clock, call, outgoing, attemptMs: budgetMs } = running;
+    const race = new Race;
+    const beginMs = clock.spentMs;
+    const idleMs = idleTimeOf(running, first, race.all);
+    const waitedMs = running.isTotal ? () => clock.spentMs - beginMs : idleMs;
+    const stallMs = Math.min(BODY_SILENT_MS_MAX, budgetMs / 4);
+    this.#hedges.pay();
+    return clock.wait((resolve, reject) => {
+      const send = (node, isHedge) => {
+        const silentMs = clock.idleTime(() => node.health.heardMs);
+        const sinceMs = clock.spentMs;
+        const startMs = this.#options.platform.nowMs();
+        const cohort = node.progress.join(startMs);
+        const sent = {
+          node,
+          isHedge,
+          cohort,
+          isCancelled: false,
+          sinceMs,
+          startMs,
+          silentMs
+        };
+        const end = (settle, value) => {
+          if (sent.isCancelled)
+            return;
+          const { lane } = call;
+          if (lane)
+            lane.token = sent.response?.headers.get("X-Session") ?? lane.token;
+          settle(value);
+          race.cancel(undefined, sent);
+        };
+        race.all.push(sent);
+        this.#exchange(running, sent, budgetMs - waitedMs(), race, read).then((answer) => end(resolve, answer), (thrown) => {
+          if (!isHedge)
+            return end(reject, thrown);
+          this.#hedgeFailed(sent, thrown);
+          if (race.leader === sent)
+            resend();
+        });
+      };
+      const resend = () => race.endLead().forEach((sent) => send(sent.node, sent.isHedge));
+      const check = () => {
+        const ms = waitedMs();
+        if (ms >= budgetMs)
+          throw timeoutError(running, budgetMs);
+        if (race.leader && idleMs() >= stallMs)
+          resend();
+        const isOpen = clock.spentMs > beginMs && !race.leader;
+        const hedge = isOpen ? this.#checkSlowness(running, race.all) : undefined;
+        if (hedge)
+          send(hedge, true);
+        if (outgoing)
+          call.turn?.moved(this.#options.platform.nowMs() - ms);
+        else if (idleMs() < clock.spentMs - beginMs)
+          onProgress(idleMs());
+        if (budgetMs === Infinity && !this.#mayRepeat(running))
+          return Infinity;
+        return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
+      };
+      send(first, false);
+      return { check, cancel: (reason) => race.cancel(reason) };
+    });
+  }
+  #mayRepeat({ call }) {
+    const { pool, isRetryingProblems } = this.#options;
+    return isRetryingProblems && (pool.size > 1 || call.isSmall === true && !call.isWrite);
+  }
+  #slowMs({ call }) {
+    return Math.max(SLOW_MS_MIN, SLOW_FACTOR * this.#usualMs[+call.isWrite]);
+  }
+  #checkSlowness(running, all) {
+    const { pool, platform, retries } = this.#options;
+    const { call, clock, failedCount, outgoing } = running;
+    const last = all.at(-1);
+    const slowMs = this.#slowMs(running);
+    const isSlow = clock.spentMs - last.sinceMs >= slowMs && !last.response?.ok;
+    if (!isSlow || !this.#mayRepeat(running) || outgoing !== undefined)
+      return;
+    const [nowMs, silentMs] = [platform.nowMs(), last.silentMs()];
+    const mayHedge = all.length <= Math.min(HEDGES_MAX, retries);
+    if (pool.size === 1)
+      return mayHedge && (last.node.isBalancer || this.#hedges.take(nowMs)) ? last.node : undefined;
+    if (call.isSmall)
+      pool.stalled(last.node, last.startMs, nowMs);
+    const wasSuspect = last.node.health.state !== "up";
+    if (silentMs >= slowMs)
+      pool.wasSilent(last.node, nowMs);
+    const used = [...running.tried, ...all.map(({ node }) => node)];
+    if (!mayHedge || !pool.hasFresh(used))
+      return;
+    const isHung = wasSuspect && silentMs >= 2 * slowMs;
+    if (call.mayMove && failedCount === 0 && isHung && silentMs >= MOVE_MS_MIN)
+      throw timeoutError(running, silentMs);
+    if (call.isWrite)
+      return;
+    const isHedged = call.isSmall ? silentMs >= slowMs || this.#hedges.take(nowMs) : isHung;
+    return isHedged ? pool.pick(call.owners ?? [], used, nowMs) : undefined;
+  }
+  #hedgeFailed({ node, isCancelled }, thrown) {
+    if (!isCancelled && !(thrown instanceof HutchError))
+      node.health.failed(this.#options.platform.nowMs());
+  }
+  async #exchange(running, sent, budgetMs, race, read) {
+    const { platform, pool } = this.#options;
+    const { call } = running;
+    const { node, startMs } = sent;
+    const response = await this.#send(running, sent, budgetMs);
+    sent.response = checkedAnswer(response, node.url);
+    const nowMs = platform.nowMs();
+    if (node.id === "")
+      respondingUrls.set(node.url, true);
+    pool.answered(node, response.headers.get("X-Node"), nowMs);
+    pool.reported(node, response.headers.get(TROUBLE_HEADER), nowMs);
+    node.takesBatches = response.headers.get(BATCH_HEADER) === BATCH_VERSION;
+    if (response.headers.has("X-Node"))
+      node.areTokensOff = response.headers.get(TOKENS_HEADER) === TOKENS_OFF;
+    if (node.takesBatches)
+      this.#options.addressCheck?.runIfDue(nowMs);
+    if (call.isSmall) {
+      node.path.called(nowMs - startMs);
+      if (nowMs - startMs >= STALL_MS_MIN + 2 * this.#usualMs[+call.isWrite])
+        pool.stalled(node, startMs, nowMs);
+      const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
+      this.#usualMs[+call.isWrite] += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]);
+    }
+    if (response.status < 500)
+      sent.cohort.moved(nowMs);
+    const isLong = (response.status === 200 || response.status === 300) && watchBody(response, () => pool.received(node, sent.cohort, platform.nowMs()));
+    if (isLong)
+      race.lead(sent);
+    return read(response);
+  }
+  async #send(running, sent, budgetMs) {
+    const { platform, pool, isCoalescing } = this.#options;
+    const { request, call, outgoing, failedCount } = running;
+    const { node, isHedge } = sent;
+    const init = requestInit(request, this.#headers(running, budgetMs));
+    running.mayBeResent = !!platform.mayResend?.(BATCH_INIT);
+    const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
+    const isBusy = isPlain && node.queues[call.isWrite ? "write" : "read"].runningCount > FEW;
+    const { Authorization: token } = init.headers;
+    if (isBusy && isCoalescing && node.takesBatches && this.mayShare(token, node)) {
+      const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
+      this.#outboxes.set(node, outbox);
+      const response = await outbox.send(running, init, sent);
+      running.hasLostBatch = response?.headers.has("X-Node") === false;
+      if (response)
+        return response;
+    }
+    if (call.isWrite && platform.mayResend?.(init)) {
+      if (node.health.state !== "up" || node.id === "" && !respondingUrls.get(node.url))
+        init.keepalive = false;
+      running.mayBeResent = platform.mayResend(init);
+    }
+    const controller = new AbortController;
+    sent.onCancel = (reason) => controller.abort(reason);
+    if (sent.isCancelled)
+      controller.abort();
+    if (budgetMs !== Infinity || call.signal !== undefined || this.#mayRepeat(running))
+      init.signal = controller.signal;
+    const onBegin = (abandon) => controller.signal.onabort = abandon;
+    const own = call.isSmall && platform.sendSmall?.(node.url, request.path, init, onBegin);
+    const send = () => (outgoing ?? platform).send(addressOf(node.url, request), init);
+    return own || (call.isSmall && (!isHedge || pool.size === 1) ? inRoom(platform, send) : send());
+  }
+  #headers({ call, request, isChosen, isUncertain }, budgetMs) {
+    const isFirst = request.hasNewKey && !isUncertain;
+    const { token } = this;
+    const mustTell = isChosen || call.lane !== undefined;
+    const isTold = budgetMs < (mustTell ? Infinity : NODE_TIMEOUT_MS);
+    return {
+      Authorization: token && `Bearer ${token}`,
+      "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
+      "X-Attempt": isFirst ? "first" : undefined,
+      "X-Session": call.lane?.token
+    };
+  }
+}
+function idleTimeOf({ clock, outgoing, bodyBytes }, { health }, all) {
+  const restBytes = health.state === "down" ? 0 : bodyBytes - BODY_BYTES_MAX2;
+  const sendingUntilMs = clock.spentMs + restBytes / PRESUMED_BYTES_PER_MS;
+  return clock.idleTime(() => {
+    if (outgoing)
+      return outgoing.movedMs;
+    if (clock.spentMs < sendingUntilMs)
+      return Infinity;
+    return all.reduce((ms, { cohort }) => Math.max(ms, cohort.movedMs), -Infinity);
+  });
+}
+function nodeTimeout(budgetMs) {
+  const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
+  return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
 }
 
 // src/base/machine/home.ts
@@ -3564,45 +4212,6 @@ class Turn {
   }
 }
 
-// src/client/transport/fetch-room.ts
-var CALLS_SHARE = 3 / 4;
-var calls = new CallQueue;
-var watchCounts = new Map;
-async function inRoom({ fetchLimit }, request) {
-  if (!fetchLimit || fetchLimit.isPerNode)
-    return request();
-  if (!calls.enter(CALLS_SHARE * (fetchLimit.count - (watchCounts.get("") ?? 0))))
-    await new Promise((resolve) => calls.wait(resolve, false));
-  try {
-    return await request();
-  } finally {
-    calls.leave();
-  }
-}
-function countWatch({ platform, pool }, signal) {
-  const { fetchLimit } = platform;
-  const place = fetchLimit?.isPerNode ? pool.firstUrl : "";
-  if (!fetchLimit)
-    return;
-  const count = watchCounts.get(place) ?? 0;
-  if (count > 0 && count + 1 >= fetchLimit.count * (place ? pool.size : 1)) {
-    const advice = `the last request of ${fetchLimit.name}; watch a prefix`;
-    if (!place.startsWith("https:"))
-      throw new RequestError("bad-config", `Cannot watch: ${count} are open, and it would take ${advice}`);
-    platform.warn?.(`without a proxy with HTTP/2, calls hang because watches take ${advice}`);
-  }
-  watchCounts.set(place, count + 1);
-  let isCounted = true;
-  const leave = () => {
-    if (isCounted)
-      watchCounts.set(place, watchCounts.get(place) - 1);
-    isCounted = false;
-    stopListening();
-  };
-  const stopListening = whenAborted(signal, leave);
-  return leave;
-}
-
 // src/client/operations/download.ts
 var SILENT_MS2 = 1e4;
 var PAUSE_MS_MIN2 = 100;
@@ -3917,6 +4526,8 @@ class Calls {
       const request = { method: "GET", path: keyPath(bucket, key), headers };
       return this.key(bucket, key, request, { consistency, timeoutMs }, readLoaded);
     };
+    if (!transport.attempts.mayShare(token))
+      return unlessAborted(recent.readAlone(maxStalenessMs, load), signal);
     const level = `${token}
 ${consistency}`;
     const found = recent.read(`${bucket}/${key}`, level, maxStalenessMs, IS_WORKERD ? NaN : timeoutMs, load);
@@ -4188,470 +4799,6 @@ function pauseOf(failure, call, isWait) {
   return hasFreshNode ? jitterMs : Math.max(jitterMs, failure.retryAfterMs);
 }
 
-// src/client/transport/retry-budget.ts
-var SHARE = 0.2;
-var PER_SECOND = 10;
-var BALANCE_MAX = 2000;
-
-class RetryBudget {
-  #balance = PER_SECOND;
-  #paidMs;
-  constructor(nowMs) {
-    this.#paidMs = nowMs;
-  }
-  pay() {
-    this.#balance = Math.min(this.#balance + SHARE, BALANCE_MAX);
-  }
-  take(nowMs) {
-    const owed = (nowMs - this.#paidMs) / 1000 * PER_SECOND;
-    if (this.#balance < PER_SECOND)
-      this.#balance = Math.min(this.#balance + owed, PER_SECOND);
-    this.#paidMs = nowMs;
-    if (this.#balance < 1)
-      return false;
-    this.#balance--;
-    return true;
-  }
-}
-
-// src/client/transport/node-path.ts
-var HANDICAPS = { none: 0, far: 1, distant: 2, lossy: 3, stalling: 4, "cut-off": 5 };
-var DISTANT_MS = 20;
-var SLOW_CALLS_MIN = 16;
-var STALL_MS_MIN = 150;
-var WINDOW_CALLS = 100;
-var STALLS_MIN = 2.2;
-var STALLS_RATIO = 4;
-var CLEAN_PROBES_MIN = 50;
-var CLEAN_PROBES_MAX = 800;
-var PROBE_SOON_MS = 100;
-var PROBE_LATER_MS = 3000;
-
-class NodePath {
-  distanceMs = 0;
-  #trouble;
-  #probesMs = [0, 0, 0];
-  #probeDueMs = -Infinity;
-  #slowCallCount = 0;
-  #recentCalls = 0;
-  #recentStalls = 0;
-  #stalledAtMs = -Infinity;
-  #cleanProbesLeft = 0;
-  #cleanProbesWanted = CLEAN_PROBES_MIN;
-  #callsSinceVerdict = Infinity;
-  handicap(nearestMs) {
-    return Math.max(HANDICAPS[this.#trouble ?? "none"], this.distanceMs > 2 * nearestMs + DISTANT_MS ? HANDICAPS.distant : 0, this.#cleanProbesLeft > 0 ? HANDICAPS.stalling : 0);
-  }
-  reported(trouble) {
-    if (trouble === "far" || trouble === "lossy" || trouble === "cut-off")
-      this.#trouble = trouble;
-  }
-  called(latencyMs) {
-    this.distanceMs = Math.min(this.distanceMs, latencyMs);
-    this.#slowCallCount = latencyMs > DISTANT_MS ? this.#slowCallCount + 1 : 0;
-    this.#recentCalls += 1 - this.#recentCalls / WINDOW_CALLS;
-    this.#recentStalls -= this.#recentStalls / WINDOW_CALLS;
-    this.#callsSinceVerdict++;
-  }
-  stalled(startMs, nowMs, others) {
-    if (startMs < this.#stalledAtMs || this.#cleanProbesLeft > 0)
-      return;
-    this.#stalledAtMs = nowMs;
-    if (++this.#recentStalls < STALLS_MIN)
-      return;
-    const shares = others.filter((path) => path.#recentCalls > 0).map((path) => path.#stallShare);
-    const usualShare = shares.sort((a, b) => a - b)[shares.length >> 1] ?? Infinity;
-    if (this.#stallShare <= STALLS_RATIO * usualShare)
-      return;
-    const isRelapse = this.#callsSinceVerdict < 2 * WINDOW_CALLS;
-    const wanted = isRelapse ? 2 * this.#cleanProbesWanted : CLEAN_PROBES_MIN;
-    this.#cleanProbesLeft = this.#cleanProbesWanted = Math.min(wanted, CLEAN_PROBES_MAX);
-    this.#callsSinceVerdict = 0;
-  }
-  get #stallShare() {
-    return this.#recentStalls / Math.max(this.#recentCalls, 1);
-  }
-  takeProbe(nowMs) {
-    const mayBeDistant = this.#slowCallCount >= SLOW_CALLS_MIN || this.distanceMs > DISTANT_MS;
-    const isWanted = mayBeDistant || this.#trouble !== undefined || this.#cleanProbesLeft > 0;
-    if (!isWanted || nowMs < this.#probeDueMs)
-      return false;
-    this.#probeDueMs = nowMs + PROBE_LATER_MS;
-    return true;
-  }
-  probed(latencyMs, trouble, nowMs) {
-    this.#trouble = undefined;
-    this.reported(trouble);
-    this.#probesMs = [...this.#probesMs.slice(1), latencyMs];
-    this.distanceMs = Math.min(...this.#probesMs);
-    const excessMs = latencyMs - this.distanceMs;
-    if (this.#cleanProbesLeft > 0 && excessMs >= STALL_MS_MIN) {
-      this.#cleanProbesLeft = this.#cleanProbesWanted;
-      return;
-    }
-    if (this.#cleanProbesLeft > 0 && --this.#cleanProbesLeft === 0)
-      this.#recentStalls = 0;
-    if (this.#cleanProbesLeft > 0 || excessMs > DISTANT_MS)
-      this.#probeDueMs = nowMs + PROBE_SOON_MS;
-  }
-}
-
-// src/client/transport/outbox.ts
-var ALONE_MS = 1e4;
-var PASSING_STATUSES = [408, 429, 500];
-
-class Outbox {
-  #options;
-  #node;
-  #aloneUntilMs = new RecentMap;
-  #open = new Map;
-  constructor(options, node) {
-    this.#options = options;
-    this.#node = node;
-  }
-  send({ request, call, attemptMs }, init, sent) {
-    const { platform } = this.#options;
-    const { Authorization: token, ...headers } = init.headers;
-    const signal = call.isWrite ? call.signal : undefined;
-    if (call.isWrite)
-      headers[PATIENCE_HEADER] = `${Math.ceil(attemptMs)}`;
-    const route = request.method + request.path.split("/", 4)[3];
-    const isAlone = (this.#aloneUntilMs.get(route) ?? 0) > platform.nowMs();
-    const item = isAlone ? undefined : batchItem(request, headers);
-    return new Promise((resolve, reject) => {
-      if (!item)
-        return resolve(undefined);
-      let batch = this.#open.get(signal);
-      if (!batch || batch.token !== token || !batch.fits(item)) {
-        const next = batch = { token, signal, items: [], fits: batchSpace() };
-        this.#open.set(signal, next);
-        next.fits(item);
-        platform.atEndOfTurn(() => void inRoom(platform, () => this.#exchange(next)));
-      }
-      batch.items.push({ ...item, sent, route, resolve, reject });
-    });
-  }
-  async #exchange(batch) {
-    if (this.#open.get(batch.signal) === batch)
-      this.#open.delete(batch.signal);
-    const { platform, pool } = this.#options;
-    const items = batch.items.filter(({ sent }) => !sent.isCancelled);
-    if (items.length < 2)
-      return items[0]?.resolve(undefined);
-    const [pending, controller] = [new Set(items), new AbortController];
-    for (const item of items)
-      item.sent.onCancel = () => {
-        if (pending.delete(item) && pending.size === 0)
-          controller.abort();
-      };
-    try {
-      const request = batchRequest(items);
-      const init = requestInit(request, { Authorization: batch.token });
-      init.signal = controller.signal;
-      const response = await platform.send(this.#node.url + request.path, init);
-      if (response.status !== 200 || !response.headers.has("X-Node")) {
-        const shared = await this.#refused(response);
-        if (shared)
-          for (const item of items)
-            this.#keepAlone(item);
-        for (const { resolve } of pending)
-          resolve(shared);
-        return;
-      }
-      const { cohort } = items[0].sent;
-      watchBody(response, () => pool.received(this.#node, cohort, platform.nowMs()));
-      await readResults(response, (index, result) => {
-        const item = items[index];
-        if (!result)
-          this.#keepAlone(item);
-        if (pending.delete(item))
-          item.resolve(result);
-      });
-      if (pending.size > 0)
-        throw new Error("the response ended too early");
-    } catch (thrown) {
-      if (endsPrerender(thrown))
-        for (const { resolve } of pending)
-          resolve(undefined);
-      else
-        for (const { reject } of pending)
-          reject(thrown);
-      controller.abort();
-    }
-  }
-  #keepAlone({ route }) {
-    this.#aloneUntilMs.set(route, this.#options.platform.nowMs() + ALONE_MS);
-  }
-  async #refused(response) {
-    const { status, headers } = response;
-    const body = new Uint8Array(await response.arrayBuffer());
-    if (headers.has("X-Node"))
-      return;
-    if (status >= 502 || PASSING_STATUSES.includes(status))
-      return itemResponse(response, body);
-    this.#options.isCoalescing = false;
-    return;
-  }
-}
-
-// src/client/transport/race.ts
-class Race {
-  all = [];
-  #leader;
-  #wasLed = false;
-  get leader() {
-    return this.#leader;
-  }
-  lead(sent) {
-    if (this.#wasLed || sent.isCancelled)
-      return;
-    this.#wasLed = true;
-    this.#leader = sent;
-    this.cancel(undefined, sent);
-  }
-  endLead() {
-    const leader = this.#leader;
-    this.#leader = undefined;
-    if (leader === undefined || leader.isCancelled)
-      return [];
-    return this.all.splice(0, Infinity, leader).filter((sent) => sent !== leader);
-  }
-  cancel(reason, winner) {
-    for (const sent of this.all) {
-      if (sent === winner || sent.isCancelled)
-        continue;
-      sent.isCancelled = true;
-      sent.onCancel?.(reason);
-    }
-  }
-}
-
-// src/client/transport/attempts.ts
-var SLOW_FACTOR = 4;
-var SLOW_MS_MIN = 250;
-var LATENCY_WEIGHT = 1 / 16;
-var HEDGES_MAX = 2;
-var BODY_SILENT_MS_MAX = 1000;
-var FEW = 4;
-var MOVE_MS_MIN = 1000;
-var NODE_TIMEOUT_MS = 2000;
-var NODE_TIMEOUT_MS_MAX = 60000;
-var ANSWER_MS_MAX = 100;
-var BODY_BYTES_MAX2 = 2 * 1024 * 1024;
-var PRESUMED_BYTES_PER_MS = BODY_BYTES_MAX2 / 5000;
-var BATCH_INIT = { method: "POST" };
-var respondingUrls = new RecentMap;
-
-class Attempts {
-  #options;
-  #hedges;
-  #usualMs = [0, 0];
-  #outboxes = new Map;
-  constructor(options) {
-    this.#options = options;
-    this.#hedges = new RetryBudget(options.platform.nowMs());
-  }
-  get token() {
-    const { token = "" } = this.#options;
-    try {
-      return (typeof token === "function" ? token() : token) ?? "";
-    } catch (cause) {
-      const detail = `Cannot get a token: ${messageOf(cause)}`;
-      throw new RequestError("unauthenticated", detail, { status: -1, retry: "safe", cause });
-    }
-  }
-  run(running, first, read, onProgress) {
-    const { clock, call, outgoing, attemptMs: budgetMs } = running;
-    const race = new Race;
-    const beginMs = clock.spentMs;
-    const idleMs = idleTimeOf(running, first, race.all);
-    const waitedMs = running.isTotal ? () => clock.spentMs - beginMs : idleMs;
-    const stallMs = Math.min(BODY_SILENT_MS_MAX, budgetMs / 4);
-    this.#hedges.pay();
-    return clock.wait((resolve, reject) => {
-      const send = (node, isHedge) => {
-        const silentMs = clock.idleTime(() => node.health.heardMs);
-        const sinceMs = clock.spentMs;
-        const startMs = this.#options.platform.nowMs();
-        const cohort = node.progress.join(startMs);
-        const sent = {
-          node,
-          isHedge,
-          cohort,
-          isCancelled: false,
-          sinceMs,
-          startMs,
-          silentMs
-        };
-        const end = (settle, value) => {
-          if (sent.isCancelled)
-            return;
-          const { lane } = call;
-          if (lane)
-            lane.token = sent.response?.headers.get("X-Session") ?? lane.token;
-          settle(value);
-          race.cancel(undefined, sent);
-        };
-        race.all.push(sent);
-        this.#exchange(running, sent, budgetMs - waitedMs(), race, read).then((answer) => end(resolve, answer), (thrown) => {
-          if (!isHedge)
-            return end(reject, thrown);
-          this.#hedgeFailed(sent, thrown);
-          if (race.leader === sent)
-            resend();
-        });
-      };
-      const resend = () => race.endLead().forEach((sent) => send(sent.node, sent.isHedge));
-      const check = () => {
-        const ms = waitedMs();
-        if (ms >= budgetMs)
-          throw timeoutError(running, budgetMs);
-        if (race.leader && idleMs() >= stallMs)
-          resend();
-        const isOpen = clock.spentMs > beginMs && !race.leader;
-        const hedge = isOpen ? this.#checkSlowness(running, race.all) : undefined;
-        if (hedge)
-          send(hedge, true);
-        if (outgoing)
-          call.turn?.moved(this.#options.platform.nowMs() - ms);
-        else if (idleMs() < clock.spentMs - beginMs)
-          onProgress(idleMs());
-        if (budgetMs === Infinity && !this.#mayRepeat(running))
-          return Infinity;
-        return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
-      };
-      send(first, false);
-      return { check, cancel: (reason) => race.cancel(reason) };
-    });
-  }
-  #mayRepeat({ call }) {
-    const { pool, isRetryingProblems } = this.#options;
-    return isRetryingProblems && (pool.size > 1 || call.isSmall === true && !call.isWrite);
-  }
-  #slowMs({ call }) {
-    return Math.max(SLOW_MS_MIN, SLOW_FACTOR * this.#usualMs[+call.isWrite]);
-  }
-  #checkSlowness(running, all) {
-    const { pool, platform, retries } = this.#options;
-    const { call, clock, failedCount, outgoing } = running;
-    const last = all.at(-1);
-    const slowMs = this.#slowMs(running);
-    const isSlow = clock.spentMs - last.sinceMs >= slowMs && !last.response?.ok;
-    if (!isSlow || !this.#mayRepeat(running) || outgoing !== undefined)
-      return;
-    const [nowMs, silentMs] = [platform.nowMs(), last.silentMs()];
-    const mayHedge = all.length <= Math.min(HEDGES_MAX, retries);
-    if (pool.size === 1)
-      return mayHedge && (last.node.isBalancer || this.#hedges.take(nowMs)) ? last.node : undefined;
-    if (call.isSmall)
-      pool.stalled(last.node, last.startMs, nowMs);
-    const wasSuspect = last.node.health.state !== "up";
-    if (silentMs >= slowMs)
-      pool.wasSilent(last.node, nowMs);
-    const used = [...running.tried, ...all.map(({ node }) => node)];
-    if (!mayHedge || !pool.hasFresh(used))
-      return;
-    const isHung = wasSuspect && silentMs >= 2 * slowMs;
-    if (call.mayMove && failedCount === 0 && isHung && silentMs >= MOVE_MS_MIN)
-      throw timeoutError(running, silentMs);
-    if (call.isWrite)
-      return;
-    const isHedged = call.isSmall ? silentMs >= slowMs || this.#hedges.take(nowMs) : isHung;
-    return isHedged ? pool.pick(call.owners ?? [], used, nowMs) : undefined;
-  }
-  #hedgeFailed({ node, isCancelled }, thrown) {
-    if (!isCancelled && !(thrown instanceof HutchError))
-      node.health.failed(this.#options.platform.nowMs());
-  }
-  async #exchange(running, sent, budgetMs, race, read) {
-    const { platform, pool } = this.#options;
-    const { call } = running;
-    const { node, startMs } = sent;
-    const response = await this.#send(running, sent, budgetMs);
-    sent.response = checkedAnswer(response, node.url);
-    const nowMs = platform.nowMs();
-    if (node.id === "")
-      respondingUrls.set(node.url, true);
-    pool.answered(node, response.headers.get("X-Node"), nowMs);
-    pool.reported(node, response.headers.get(TROUBLE_HEADER), nowMs);
-    node.takesBatches = response.headers.get(BATCH_HEADER) === BATCH_VERSION;
-    if (node.takesBatches)
-      this.#options.addressCheck?.runIfDue(nowMs);
-    if (call.isSmall) {
-      node.path.called(nowMs - startMs);
-      if (nowMs - startMs >= STALL_MS_MIN + 2 * this.#usualMs[+call.isWrite])
-        pool.stalled(node, startMs, nowMs);
-      const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
-      this.#usualMs[+call.isWrite] += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]);
-    }
-    if (response.status < 500)
-      sent.cohort.moved(nowMs);
-    const isLong = (response.status === 200 || response.status === 300) && watchBody(response, () => pool.received(node, sent.cohort, platform.nowMs()));
-    if (isLong)
-      race.lead(sent);
-    return read(response);
-  }
-  async #send(running, sent, budgetMs) {
-    const { platform, pool, isCoalescing } = this.#options;
-    const { request, call, outgoing, failedCount } = running;
-    const { node, isHedge } = sent;
-    const init = requestInit(request, this.#headers(running, budgetMs));
-    running.mayBeResent = !!platform.mayResend?.(BATCH_INIT);
-    const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
-    const isBusy = isPlain && node.queues[call.isWrite ? "write" : "read"].runningCount > FEW;
-    if (isBusy && isCoalescing && node.takesBatches) {
-      const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
-      this.#outboxes.set(node, outbox);
-      const response = await outbox.send(running, init, sent);
-      running.hasLostBatch = response?.headers.has("X-Node") === false;
-      if (response)
-        return response;
-    }
-    if (call.isWrite && platform.mayResend?.(init)) {
-      if (node.health.state !== "up" || node.id === "" && !respondingUrls.get(node.url))
-        init.keepalive = false;
-      running.mayBeResent = platform.mayResend(init);
-    }
-    const controller = new AbortController;
-    sent.onCancel = (reason) => controller.abort(reason);
-    if (sent.isCancelled)
-      controller.abort();
-    if (budgetMs !== Infinity || call.signal !== undefined || this.#mayRepeat(running))
-      init.signal = controller.signal;
-    const onBegin = (abandon) => controller.signal.onabort = abandon;
-    const own = call.isSmall && platform.sendSmall?.(node.url, request.path, init, onBegin);
-    const send = () => (outgoing ?? platform).send(addressOf(node.url, request), init);
-    return own || (call.isSmall && (!isHedge || pool.size === 1) ? inRoom(platform, send) : send());
-  }
-  #headers({ call, request, isChosen, isUncertain }, budgetMs) {
-    const isFirst = request.hasNewKey && !isUncertain;
-    const { token } = this;
-    const mustTell = isChosen || call.lane !== undefined;
-    const isTold = budgetMs < (mustTell ? Infinity : NODE_TIMEOUT_MS);
-    return {
-      Authorization: token && `Bearer ${token}`,
-      "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
-      "X-Attempt": isFirst ? "first" : undefined,
-      "X-Session": call.lane?.token
-    };
-  }
-}
-function idleTimeOf({ clock, outgoing, bodyBytes }, { health }, all) {
-  const restBytes = health.state === "down" ? 0 : bodyBytes - BODY_BYTES_MAX2;
-  const sendingUntilMs = clock.spentMs + restBytes / PRESUMED_BYTES_PER_MS;
-  return clock.idleTime(() => {
-    if (outgoing)
-      return outgoing.movedMs;
-    if (clock.spentMs < sendingUntilMs)
-      return Infinity;
-    return all.reduce((ms, { cohort }) => Math.max(ms, cohort.movedMs), -Infinity);
-  });
-}
-function nodeTimeout(budgetMs) {
-  const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
-  return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
-}
-
 // src/client/transport/transport.ts
 var ATTEMPT_MS_MIN = 50;
 var CONCURRENCY_DEFAULT = 128;
@@ -4685,6 +4832,8 @@ class Transport {
     const running = runningOf(request, call, this.options);
     const { outgoing, bodyBytes } = running;
     call.signal?.throwIfAborted();
+    if (this.options.addressCheck?.isInDoubt)
+      await this.#checkAddresses(running);
     this.#budget.pay();
     const lane = call.lane?.queue;
     if (lane?.enter(1) === false)
@@ -4727,6 +4876,12 @@ class Transport {
     } finally {
       lane?.leave();
     }
+  }
+  async #checkAddresses({ request, call, clock, timeoutMs }) {
+    const { platform, addressCheck } = this.options;
+    const [startMs, token] = [platform.nowMs(), () => this.attempts.token];
+    await addressCheck?.admit(request, token, timeoutMs / 4, call.signal);
+    clock.spentMs += Math.min(platform.nowMs() - startMs, timeoutMs / 2);
   }
   #runningMax(kind) {
     const { pool, concurrency } = this.options;
@@ -5098,6 +5253,10 @@ class NodePool {
   get takesBatches() {
     return this.#nodes.every((node) => node.takesBatches !== false);
   }
+  get areTokensOff() {
+    const said = this.#nodes.map((node) => node.areTokensOff);
+    return said.includes(true) && !said.includes(false);
+  }
   pick(owners, tried, nowMs) {
     const nodes = this.#nodes;
     if (nodes.length === 1)
@@ -5251,11 +5410,11 @@ class HutchClient {
     this.#calls = calls;
   }
   bucket(name, options = {}) {
-    warnOfUnknownOptions(options, "bucket", this.#calls.platform);
+    checkOptions(options, "bucket", this.#calls.platform);
     return new Bucket(name, this.#calls, { codec: json(), ...options });
   }
-  ensure(buckets, options = {}) {
-    warnOfUnknownOptions(options, "ensure", this.#calls.platform);
+  async ensure(buckets, options = {}) {
+    checkOptions(options, "ensure", this.#calls.platform);
     return ensureBuckets(this.#calls, buckets, options);
   }
   withSession(token = "") {
@@ -5265,7 +5424,7 @@ class HutchClient {
     return this.#calls.sessionToken;
   }
   json(path, options = {}) {
-    warnOfUnknownOptions(options, "json", this.#calls.platform);
+    checkOptions(options, "json", this.#calls.platform);
     return this.#calls.any({ method: "GET", path }, false, options, readJson);
   }
 }
@@ -5282,16 +5441,17 @@ function callsOf(options) {
     ...options.platform?.alarm && { atEndOfTurn: undefined },
     ...options.platform
   };
-  warnOfUnknownOptions(options, "client", platform);
+  checkOptions(options, "client", platform);
   const probe = IS_WORKERD ? undefined : (node) => void probeHealth(platform, pool, node);
   const pool = new NodePool(urls, "spread", Math.floor(platform.random() * urls.length), probe);
   const transport = new Transport({
     platform,
     pool,
-    addressCheck: probe && urls.length > 1 ? new AddressCheck(platform, urls) : undefined,
+    addressCheck: probe && addressCheckOf(platform, urls, options),
     retries,
     isRetryingProblems: true,
     isCoalescing: (options.coalesce ?? !hasOwnFetch) && !!platform.atEndOfTurn && !platform.sendSmall,
+    isSharingForced: options.coalesce === true,
     isPatient: options.retries === undefined,
     concurrency: concurrency ?? (IS_WORKERD ? Infinity : undefined),
     timeoutMs,
@@ -5309,6 +5469,11 @@ function callsOf(options) {
     consistency: options.consistency,
     areApart: options.fetch !== undefined && options.coalesce !== true
   });
+}
+function addressCheckOf(platform, urls, options) {
+  if (urls.length < 2)
+    return;
+  return new AddressCheck(platform, urls, options.platform?.send ? 0 : SLOW_MS_MIN);
 }
 function sendingOf(options, urls) {
   const ca = options.ca || undefined;

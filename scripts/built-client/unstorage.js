@@ -31,16 +31,63 @@ function plainBucket(client, name) {
   return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
 }
 
+// src/base/text/lost-options.ts
+var EXPIRY = /^(?:[ep]x(?:at)?$|(?:default|keep)?ttl|expir|maxage$)/;
+var WRITES = ["store", "delete", "purge"];
+var RULES = [
+  [EXPIRY, ["store", "handle"], 'give "ttl" to each write or to ensure(), in seconds or as "5m"'],
+  [/^(?:nx|(?:allow)?overwrite)$/, WRITES, 'put() takes ifNoneMatch: "*"'],
+  [/^(?:xx$|cas$|etag$|condition|if|onlyif)/, WRITES, "put() and delete() take ifMatch"],
+  [/^dot$/, ["delete"], "a delete takes all siblings"],
+  [/^dryrun$/, [...WRITES, "handle"], "only deletePrefix() has a dry run"],
+  [
+    /^(?:(?:key)?prefix|namespace|base)$/,
+    ["purge", "select", "handle"],
+    'put it into each key, or into the "prefix" of a listing'
+  ],
+  [
+    /^(?:match|pattern|filter|keys?|start(?:after)?|end|after|before|from|until|[gl]te?|olderthan)$/,
+    ["purge", "select"],
+    "select the keys by their prefix, or in your own code"
+  ]
+];
+function lostOptionMistake(name, options, obeyed, effect, where) {
+  const [word, value] = [name.toLowerCase().replace(/[_-]/g, ""), Reflect.get(options, name)];
+  if (word.endsWith("overwrite") ? value !== false : !value)
+    return "";
+  const expires = obeyed.some((other) => EXPIRY.test(other) && Reflect.get(options, other));
+  if (expires && EXPIRY.test(word))
+    return "";
+  const rule = RULES.find(([names, effects]) => names.test(word) && effects.includes(effect));
+  return rule ? `Cannot obey the option "${name}" of ${where}: ${rule[2]}; or leave it out` : "";
+}
+
+// src/adapters/obeyed-options.ts
+import { RequestError } from "./client.js";
+function refuseLostOptions(options, obeyed, effect, where) {
+  if (!options)
+    return;
+  for (const name of Object.keys(options)) {
+    if (obeyed.includes(name))
+      continue;
+    const mistake = lostOptionMistake(name, options, obeyed, effect, where);
+    if (mistake !== "")
+      throw new RequestError("bad-request", mistake);
+  }
+}
+
 // src/adapters/unstorage.ts
 var BATCH_KEYS_MAX = 1000;
 var decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 function hutchDriver(options) {
   const { client: given, bucket: name = "cache", separator = "/", ...others } = options;
+  refuseLostOptions(others, ["ttl"], "handle", "the driver");
   const ofClient = { urls: [], ...others, ttl: undefined, driver: undefined };
   const client = given ?? new HutchClient(ofClient);
   const bucket = plainBucket(client, name);
   const pathOf = (key) => key.replaceAll(":", separator);
   const put = async (key, value, item = {}) => {
+    refuseLostOptions(item, ["ttl"], "store", "setItem()");
     const ttl = item.ttl ?? options.ttl;
     await bucket.put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl }).catch(throwWithoutAdvice);
   };
@@ -57,18 +104,21 @@ function hutchDriver(options) {
     setItem: (key, value, item) => put(key, utf8(value), item),
     async setItemRaw(key, value, item) {
       const reading = new Response(value).arrayBuffer();
-      await put(key, reading.then((buffer) => new Uint8Array(buffer)), { ttl: item?.ttl });
+      await put(key, reading.then((buffer) => new Uint8Array(buffer)), item ?? {});
     },
-    async removeItem(key) {
+    async removeItem(key, item) {
+      refuseLostOptions(item, [], "delete", "removeItem()");
       await bucket.delete(pathOf(key), { context: "" }).catch(throwWithoutAdvice);
     },
-    async getKeys(base = "") {
+    async getKeys(base = "", range) {
+      refuseLostOptions(range, [], "select", "getKeys()");
       const keys = [];
       for await (const key of bucket.keys({ prefix: pathOf(base) }))
         keys.push(key.replaceAll(separator, ":"));
       return keys;
     },
-    async clear(base = "") {
+    async clear(base = "", range) {
+      refuseLostOptions(range, [], "purge", "clear()");
       let keys = [];
       for await (const key of bucket.keys({ prefix: pathOf(base) })) {
         if (keys.push(key) < BATCH_KEYS_MAX)

@@ -1,5 +1,5 @@
 // src/adapters/workers/kv-namespace.ts
-import { RequestError } from "./client.js";
+import { RequestError as RequestError2 } from "./client.js";
 
 // src/base/text/repeat-advice.ts
 var REPEAT_ADVICE = "; repeat the same call with { idempotencyKey: error.idempotencyKey }, " + "at most nine minutes after the first call";
@@ -66,6 +66,51 @@ function plainBucket(client, name) {
   return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
 }
 
+// src/base/text/lost-options.ts
+var EXPIRY = /^(?:[ep]x(?:at)?$|(?:default|keep)?ttl|expir|maxage$)/;
+var WRITES = ["store", "delete", "purge"];
+var RULES = [
+  [EXPIRY, ["store", "handle"], 'give "ttl" to each write or to ensure(), in seconds or as "5m"'],
+  [/^(?:nx|(?:allow)?overwrite)$/, WRITES, 'put() takes ifNoneMatch: "*"'],
+  [/^(?:xx$|cas$|etag$|condition|if|onlyif)/, WRITES, "put() and delete() take ifMatch"],
+  [/^dot$/, ["delete"], "a delete takes all siblings"],
+  [/^dryrun$/, [...WRITES, "handle"], "only deletePrefix() has a dry run"],
+  [
+    /^(?:(?:key)?prefix|namespace|base)$/,
+    ["purge", "select", "handle"],
+    'put it into each key, or into the "prefix" of a listing'
+  ],
+  [
+    /^(?:match|pattern|filter|keys?|start(?:after)?|end|after|before|from|until|[gl]te?|olderthan)$/,
+    ["purge", "select"],
+    "select the keys by their prefix, or in your own code"
+  ]
+];
+function lostOptionMistake(name, options, obeyed, effect, where) {
+  const [word, value] = [name.toLowerCase().replace(/[_-]/g, ""), Reflect.get(options, name)];
+  if (word.endsWith("overwrite") ? value !== false : !value)
+    return "";
+  const expires = obeyed.some((other) => EXPIRY.test(other) && Reflect.get(options, other));
+  if (expires && EXPIRY.test(word))
+    return "";
+  const rule = RULES.find(([names, effects]) => names.test(word) && effects.includes(effect));
+  return rule ? `Cannot obey the option "${name}" of ${where}: ${rule[2]}; or leave it out` : "";
+}
+
+// src/adapters/obeyed-options.ts
+import { RequestError } from "./client.js";
+function refuseLostOptions(options, obeyed, effect, where) {
+  if (!options)
+    return;
+  for (const name of Object.keys(options)) {
+    if (obeyed.includes(name))
+      continue;
+    const mistake = lostOptionMistake(name, options, obeyed, effect, where);
+    if (mistake !== "")
+      throw new RequestError("bad-request", mistake);
+  }
+}
+
 // src/adapters/workers/kv-namespace.ts
 var KEY_BYTES_MAX = 512;
 var VALUE_BYTES_MAX = 25 * 1024 * 1024;
@@ -100,6 +145,7 @@ class KvNamespace {
   async put(key, value, options = {}) {
     const { expirationTtl: ttl, expiration, metadata } = options;
     checkKey("PUT", key);
+    refuseLostOptions(options, ["expirationTtl", "expiration"], "store", "KV put()");
     const storedMetadata = metadata === undefined || metadata === null ? undefined : { [METADATA]: JSON.stringify(metadata) };
     const expiresAt = expiration === undefined || ttl !== undefined ? undefined : instantOf(expiration);
     await asKv("PUT", () => this.#bucket.put(key, bytesOf(value), {
@@ -114,6 +160,7 @@ class KvNamespace {
     await asKv("DELETE", () => this.#bucket.delete(key, { context: "" }));
   }
   async list(options = {}) {
+    refuseLostOptions(options, ["prefix"], "select", "KV list()");
     const limit = options.limit ?? LIMIT_DEFAULT;
     if (!(limit >= 1))
       throw refusal("LIST", "bad-request", 400, `Invalid limit of ${limit}: want at least 1`);
@@ -170,7 +217,7 @@ function isList(key) {
   return Array.isArray(key);
 }
 function refusal(method, code, status, detail, cause) {
-  return new RequestError(code, `KV ${method} failed: ${status} ${detail}`, {
+  return new RequestError2(code, `KV ${method} failed: ${status} ${detail}`, {
     ...cause,
     status,
     cause
@@ -180,7 +227,7 @@ async function asKv(method, work) {
   try {
     return await work();
   } catch (thrown) {
-    if (!(thrown instanceof RequestError))
+    if (!(thrown instanceof RequestError2))
       throw thrown;
     const { code, status, message } = withoutAdvice(thrown);
     throw refusal(method, code, status || UNAVAILABLE, message, thrown);
@@ -229,10 +276,10 @@ function limited() {
 }
 function checkLength(length) {
   if (length > VALUE_BYTES_MAX)
-    throw new RequestError("value-too-large", `Value length of ${length} exceeds limit of ${VALUE_BYTES_MAX}.`, { status: 413 });
+    throw new RequestError2("value-too-large", `Value length of ${length} exceeds limit of ${VALUE_BYTES_MAX}.`, { status: 413 });
 }
 // src/adapters/workers/kv-service.ts
-import { HutchClient, RequestError as RequestError2 } from "./client.js";
+import { HutchClient, RequestError as RequestError3 } from "./client.js";
 var METADATA2 = "CF-KV-Metadata";
 var BAD_REQUEST = 400;
 var MISCONFIGURED = 500;
@@ -309,7 +356,7 @@ function asciiJson(value) {
   return JSON.stringify(value).replaceAll(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 function refusal2(thrown) {
-  const status = thrown instanceof RequestError2 ? thrown.status || MISCONFIGURED : BAD_REQUEST;
+  const status = thrown instanceof RequestError3 ? thrown.status || MISCONFIGURED : BAD_REQUEST;
   const reason = String(thrown.message).replace(/^KV \w+ failed: \d+ /, "");
   return new Response(reason, { status, statusText: reason.replaceAll(/[^ -~]/g, "?") });
 }

@@ -10,6 +10,7 @@ import { HutchClient, type HutchClientOptions } from "../client/index.ts";
 import { throwWithoutAdvice, withoutAdvice } from "../base/text/repeat-advice.ts";
 import { utf8 } from "../base/bytes.ts";
 import { KEEP_SIBLINGS, plainBucket, type PlainBucket } from "./newest.ts";
+import { refuseLostOptions } from "./obeyed-options.ts";
 
 /** The nodes are named by `urls`, with the other client options, or by an existing `client`. */
 export interface DriverOptions extends Partial<HutchClientOptions> {
@@ -32,9 +33,9 @@ export interface HutchDriver {
   getItemRaw(key: string): Promise<Uint8Array | null>;
   setItem(key: string, value: string, options?: ItemOptions): Promise<void>;
   setItemRaw(key: string, value: unknown, options?: ItemOptions): Promise<void>;
-  removeItem(key: string): Promise<void>;
-  getKeys(base?: string): Promise<string[]>;
-  clear(base?: string): Promise<void>;
+  removeItem(key: string, options?: object): Promise<void>;
+  getKeys(base?: string, options?: object): Promise<string[]>;
+  clear(base?: string, options?: object): Promise<void>;
 }
 
 export interface ItemOptions {
@@ -47,6 +48,7 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export function hutchDriver(options: DriverOptions): HutchDriver {
   const { client: given, bucket: name = "cache", separator = "/", ...others } = options;
+  refuseLostOptions(others, ["ttl"], "handle", "the driver");
   // Nitro passes its whole mount point, with the name of the driver.
   const ofClient = { urls: [], ...others, ttl: undefined, driver: undefined };
   const client = given ?? new HutchClient(ofClient);
@@ -57,6 +59,7 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
     value: Uint8Array | Promise<Uint8Array>,
     item: ItemOptions = {},
   ): Promise<void> => {
+    refuseLostOptions(item, ["ttl"], "store", "setItem()");
     const ttl = item.ttl ?? options.ttl;
     await bucket
       .put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl })
@@ -79,19 +82,22 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
       await put(
         key,
         reading.then((buffer) => new Uint8Array(buffer)),
-        { ttl: item?.ttl },
+        item ?? {},
       );
     },
-    async removeItem(key) {
+    async removeItem(key, item) {
+      refuseLostOptions(item, [], "delete", "removeItem()");
       await bucket.delete(pathOf(key), { context: "" }).catch(throwWithoutAdvice);
     },
-    async getKeys(base = "") {
+    async getKeys(base = "", range) {
+      refuseLostOptions(range, [], "select", "getKeys()");
       const keys: string[] = [];
       for await (const key of bucket.keys({ prefix: pathOf(base) }))
         keys.push(key.replaceAll(separator, ":"));
       return keys;
     },
-    async clear(base = "") {
+    async clear(base = "", range) {
+      refuseLostOptions(range, [], "purge", "clear()");
       let keys: string[] = [];
       for await (const key of bucket.keys({ prefix: pathOf(base) })) {
         if (keys.push(key) < BATCH_KEYS_MAX) continue;

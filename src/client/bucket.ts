@@ -24,7 +24,7 @@ import { keeping, keptOf } from "./values/kept.ts";
 import { ContextMemory } from "./operations/context-memory.ts";
 import { type CachedKey, GetOrSet } from "./operations/get-or-set.ts";
 import { sentKey, takeBytes, takeOptions, takeBody } from "./values/arguments.ts";
-import { type Method, warnOfUnknownOptions } from "./values/known-options.ts";
+import { type Method, checkOptions } from "./values/known-options.ts";
 import { KeyWrites, commutes } from "./operations/key-writes.ts";
 import { RequestError, SiblingsError, isRefused, throwWithKey } from "./values/errors.ts";
 import { Lease, type LeaseOptions, type LeaseTarget } from "./operations/lease.ts";
@@ -219,7 +219,8 @@ export class Bucket<Value, Input = Value> {
    * or version, or shortens its life. It writes nothing while nine tenths of `ttl` are left.
    */
   async touch(key: string, options: TouchOptions = {}): Promise<boolean> {
-    options = this.#writeOptions(options, "touch");
+    // `keys.map(bucket.touch, bucket)` passes an index as the options.
+    options = arguments.length > 2 ? takeOptions(options) : this.#callOptions(options, "touch");
     return this.#calls.touch(this.name, key, options.ttl, options, readPresence);
   }
 
@@ -239,7 +240,7 @@ export class Bucket<Value, Input = Value> {
     compute: () => Input | undefined | Promise<Input | undefined>,
     options: GetOrSetOptions = {},
   ): Promise<Value | undefined> {
-    options = this.#writeOptions(options, "getOrSet");
+    options = this.#callOptions(options, "getOrSet");
     // The handle's own contexts stay as they are.
     const own = new Bucket(this.name, this.#calls, this.#options);
     const target: CachedKey<Value, Input> = {
@@ -253,14 +254,6 @@ export class Bucket<Value, Input = Value> {
     return new GetOrSet(this.#calls, target, options).run(compute);
   }
 
-  #writeOptions<Options extends object>(options: Options, method: Method): Options {
-    if (typeof options === "string" || typeof options === "number")
-      this.#calls.platform.warn?.(
-        `a ${typeof options} in place of the options has no effect; pass a TTL as { ttl: "5m" }`,
-      );
-    return this.#callOptions(options, method);
-  }
-
   /** JavaScript callers pass a prefix as it is. */
   #rangeOptions<Options extends object>(
     options: Options,
@@ -270,13 +263,13 @@ export class Bucket<Value, Input = Value> {
   }
 
   #callOptions<Options extends object>(options: Options, method: Method): Options {
-    warnOfUnknownOptions(options, method, this.#calls.platform, !!this.#options.resolve);
+    checkOptions(options, method, this.#calls.platform, !!this.#options.resolve);
     return takeOptions(options);
   }
 
   /** Writes a value that replaces the versions which this handle has read, or those that `context` covers. */
   async put(key: string, value: Input, options: WriteOptions = {}): Promise<Written> {
-    options = this.#writeOptions(options, "put");
+    options = this.#callOptions(options, "put");
     const [body, write] = this.#contentOf(value, options);
     return this.#inTurn(key, (turn) => this.#writes.send(key, write, body, turn));
   }
@@ -313,7 +306,7 @@ export class Bucket<Value, Input = Value> {
       onProgress,
       timeoutMs = UPLOAD_SILENT_MS,
       ...others
-    } = this.#writeOptions(options, "upload");
+    } = this.#callOptions(options, "upload");
     const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
     const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
     const write = { ...others, timeoutMs, contentType };
@@ -370,7 +363,7 @@ export class Bucket<Value, Input = Value> {
     options: DeletePrefixOptions & { readonly dryRun: true },
   ): Promise<DeletionPreview>;
   deletePrefix(prefix: string, options?: DeletePrefixOptions): Promise<PrefixDeletion>;
-  deletePrefix(
+  async deletePrefix(
     prefix: string,
     options: DeletePrefixOptions = {},
   ): Promise<PrefixDeletion | DeletionPreview> {
@@ -395,7 +388,7 @@ export class Bucket<Value, Input = Value> {
     change: Patch | NoInfer<Given>,
     options: PatchOptions = {},
   ): Promise<Value | undefined> {
-    options = this.#writeOptions(options, "patch");
+    options = this.#callOptions(options, "patch");
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
@@ -419,7 +412,7 @@ export class Bucket<Value, Input = Value> {
   /** Writes a value under a new key, which sorts by time. An own `idempotencyKey` determines the key instead. */
   async add(value: Input, options: AddOptions = {}): Promise<Written> {
     // `values.map(bucket.add, bucket)` passes an index as the options.
-    options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options, "add");
+    options = arguments.length > 2 ? takeOptions(options) : this.#callOptions(options, "add");
     const [content, write] = this.#contentOf(value, options);
     return this.#writes.add(write, content);
   }
@@ -441,7 +434,7 @@ export class Bucket<Value, Input = Value> {
     options: UpdateOptions<Value, Input> = {},
   ): Promise<Updated<Value, Input>> {
     return this.#inTurn(key, (turn) =>
-      this.#update(key, change, this.#writeOptions(options, "update"), turn),
+      this.#update(key, change, this.#callOptions(options, "update"), turn),
     );
   }
 
@@ -484,7 +477,7 @@ export class Bucket<Value, Input = Value> {
    * Acquires a lease on the key, until it is released or lost. Returns `undefined` if another
    * process holds it. The bucket has to be strong.
    */
-  lease(key: string, options: LeaseOptions = {}): Promise<Lease | undefined> {
+  async lease(key: string, options: LeaseOptions = {}): Promise<Lease | undefined> {
     // A renewal waits neither behind a burst of other writes, nor behind the calls that compete for its key.
     const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
     const target: LeaseTarget = {
@@ -495,7 +488,7 @@ export class Bucket<Value, Input = Value> {
         ).catch(throwWithoutAdvice),
       delete: (_, write) => texts.delete(key, write).catch(throwWithoutAdvice),
     };
-    return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options, "lease"));
+    return Lease.take(target, this.#calls.platform, key, this.#callOptions(options, "lease"));
   }
 
   /** One page of keys in byte order. */

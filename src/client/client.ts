@@ -16,9 +16,12 @@ import type { ErrorCode } from "../base/errors.ts";
 import { HutchError } from "../base/errors.ts";
 import type { SiblingJson } from "../base/encoding/sibling-json.ts";
 import { takeBody, takeBytes } from "./values/arguments.ts";
+import { checkOptions } from "./values/known-options.ts";
 import { Calls, type WatchedLines } from "./operations/calls.ts";
 import { Incoming } from "./operations/download.ts";
 import { listQuery, type PageJson } from "./wire/listing.ts";
+import { AddressCheck } from "./transport/address-check.ts";
+import { PROBE_MS } from "./transport/probe.ts";
 import { NodePool } from "./transport/node-pool.ts";
 import {
   factsOf,
@@ -39,7 +42,7 @@ import type {
 } from "./values/types.ts";
 import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./operations/upload.ts";
 import type { WatchLine } from "./operations/watching.ts";
-import { webPlatform } from "./platform/web-platform.ts";
+import { IS_WORKERD, webPlatform } from "./platform/web-platform.ts";
 import { type Send, type WireRequest, bucketPath, keyPath, writeHeaders } from "./wire/wire.ts";
 
 export { keyPath };
@@ -51,6 +54,8 @@ export interface ClientOptions {
   readonly send: Send;
   /** A fresh value for each write: at most 64 characters, never used twice. */
   readonly newIdempotencyKey?: () => string;
+  /** `false` for a program that compares the clusters of its addresses by itself. */
+  readonly checksAddresses?: boolean;
 }
 
 /** A write without a context replaces the current value, unless the bucket says otherwise. */
@@ -105,14 +110,24 @@ export interface ImportAnswer {
 /** It also matches some plain values. */
 const PATCH = /\bpatch\b/;
 
+const METHOD_NAMES = { PUT: "put", PATCH: "patch", DELETE: "delete" } as const;
+
 export class Client {
   readonly #calls: Calls;
 
-  constructor({ urls, ...given }: ClientOptions) {
+  constructor({ urls, checksAddresses = true, ...given }: ClientOptions) {
     const platform = { ...webPlatform, ...given };
     const pool = new NodePool(urls, "sticky");
     const how = { retries: urls.length - 1, isRetryingProblems: false, timeoutMs: 0 };
-    const transport = new Transport({ platform, pool, ...how, concurrency: Infinity });
+    const isChecked = checksAddresses && urls.length > 1 && !IS_WORKERD;
+    const addressCheck = isChecked ? new AddressCheck(platform, urls, PROBE_MS) : undefined;
+    const transport = new Transport({
+      platform,
+      pool,
+      addressCheck,
+      ...how,
+      concurrency: Infinity,
+    });
     this.#calls = new Calls({ transport });
   }
 
@@ -200,6 +215,7 @@ export class Client {
   /** One page of keys in byte order. */
   async list(bucket: string, options: ListOptions = {}): Promise<ListAnswer> {
     const { consistency, withValues = false, signal } = options;
+    checkOptions(options, "list", {});
     const request = {
       method: "GET",
       path: bucketPath("kv", bucket),
@@ -309,6 +325,7 @@ export class Client {
     key: string | Uint8Array,
     options: WriteOptions,
   ): WireRequest {
+    checkOptions(options, METHOD_NAMES[method], {});
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, idempotencyKey });
     return {

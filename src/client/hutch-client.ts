@@ -13,11 +13,12 @@
 import { RECENT_BYTES_MAX, REFRESH_SHARE } from "../base/collections/recent-reads.ts";
 import { RecentMap } from "./values/recent-map.ts";
 import { AddressCheck } from "./transport/address-check.ts";
+import { SLOW_MS_MIN } from "./transport/attempts.ts";
 import { probeHealth } from "./transport/probe.ts";
 import { badCa, trustingSend } from "./platform/trust.ts";
 import { Bucket, type BucketOptions } from "./bucket.ts";
 import { json } from "./values/codecs.ts";
-import { warnOfUnknownOptions } from "./values/known-options.ts";
+import { checkOptions } from "./values/known-options.ts";
 import { Calls } from "./operations/calls.ts";
 import { RequestError } from "./values/errors.ts";
 import { RenderAwareReads } from "./platform/next-render.ts";
@@ -65,8 +66,8 @@ export interface HutchClientOptions {
   /** The reads, and the writes, in flight to one node; more calls wait. Default: 128; see docs/client.md. */
   readonly concurrency?: number | undefined;
   /**
-   * Whether simultaneous calls travel in one request, if the node takes that. Default: true, but false with the option
-   * `fetch`, which may treat each call differently.
+   * Whether simultaneous calls travel in one request, if the node takes that. By default they do, except with the
+   * option `fetch`, or without a `token` while the nodes may check one. `true`: all calls have the same rights.
    */
   readonly coalesce?: boolean | undefined;
   /** The consistency level of calls and handles that set none. Default: the bucket's level, else QUORUM. */
@@ -106,7 +107,7 @@ export class HutchClient {
     name: string,
     options: Partial<BucketOptions<unknown, unknown>> = {},
   ): Bucket<unknown, unknown> {
-    warnOfUnknownOptions(options, "bucket", this.#calls.platform);
+    checkOptions(options, "bucket", this.#calls.platform);
     return new Bucket(name, this.#calls, { codec: json(), ...options });
   }
 
@@ -119,8 +120,8 @@ export class HutchClient {
    * @throws RequestError with the `hutch buckets set` command if the token may not set them, if a
    * bucket is not empty, or if a cache would be emptied
    */
-  ensure(buckets: BucketDeclarations, options: EnsureOptions = {}): Promise<string[]> {
-    warnOfUnknownOptions(options, "ensure", this.#calls.platform);
+  async ensure(buckets: BucketDeclarations, options: EnsureOptions = {}): Promise<string[]> {
+    checkOptions(options, "ensure", this.#calls.platform);
     return ensureBuckets(this.#calls, buckets, options);
   }
 
@@ -142,7 +143,7 @@ export class HutchClient {
 
   /** Any other JSON response of a node, such as `/v1/cluster`. */
   json(path: string, options: CallOptions = {}): Promise<unknown> {
-    warnOfUnknownOptions(options, "json", this.#calls.platform);
+    checkOptions(options, "json", this.#calls.platform);
     return this.#calls.any({ method: "GET", path }, false, options, readJson);
   }
 }
@@ -164,7 +165,7 @@ function callsOf(options: HutchClientOptions): Calls {
     ...(options.platform?.alarm && { atEndOfTurn: undefined }),
     ...options.platform,
   };
-  warnOfUnknownOptions(options, "client", platform);
+  checkOptions(options, "client", platform);
   // Workers have no background.
   const probe = IS_WORKERD
     ? undefined
@@ -179,11 +180,12 @@ function callsOf(options: HutchClientOptions): Calls {
   const transport = new Transport({
     platform,
     pool,
-    addressCheck: probe && urls.length > 1 ? new AddressCheck(platform, urls) : undefined,
+    addressCheck: probe && addressCheckOf(platform, urls, options),
     retries,
     isRetryingProblems: true,
     isCoalescing:
       (options.coalesce ?? !hasOwnFetch) && !!platform.atEndOfTurn && !platform.sendSmall,
+    isSharingForced: options.coalesce === true,
     isPatient: options.retries === undefined,
     concurrency: concurrency ?? (IS_WORKERD ? Infinity : undefined),
     timeoutMs,
@@ -205,6 +207,16 @@ function callsOf(options: HutchClientOptions): Calls {
     consistency: options.consistency,
     areApart: options.fetch !== undefined && options.coalesce !== true,
   });
+}
+
+/** The first calls wait for the check as long as for a slow node. Another `send` leads to no real cluster. */
+function addressCheckOf(
+  platform: Platform,
+  urls: readonly string[],
+  options: HutchClientOptions,
+): AddressCheck | undefined {
+  if (urls.length < 2) return undefined;
+  return new AddressCheck(platform, urls, options.platform?.send ? 0 : SLOW_MS_MIN);
 }
 
 function sendingOf(options: HutchClientOptions, urls: readonly string[]): Partial<Platform> {

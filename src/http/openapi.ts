@@ -17,7 +17,13 @@ type Json = Record<string, unknown>;
 /** A binary body, which no schema can describe. */
 const BINARY = {};
 
-const ALWAYS: readonly ResponseHeader[] = ["X-Request-Id", "X-Node", "X-Peer-Links", "X-Batch"];
+const ALWAYS: readonly ResponseHeader[] = [
+  "X-Request-Id",
+  "X-Node",
+  "X-Peer-Links",
+  "X-Batch",
+  "X-Tokens",
+];
 const HEADERS_OF_STATUS: Readonly<Record<string, readonly ResponseHeader[]>> = {
   201: ["Location"],
   202: ["Location"],

@@ -2,6 +2,8 @@
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { Readable } from "node:stream";
 import { type Bucket, HutchClient, ValueError, text } from "../../src/client/index.ts";
+import { KvNamespace } from "../../src/adapters/workers.ts";
+import { Client } from "../../src/client/client.ts";
 import { hutchDriver } from "../../src/adapters/unstorage.ts";
 import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
 
@@ -104,31 +106,76 @@ test("metadata may be a number, a boolean or a String object", async () => {
 
 const add: Call = (bucket, _, options) => bucket.add(1, options);
 
+/** Returns the message of a call that has thrown before it has sent anything. */
+async function refusalOf(call: () => unknown): Promise<string> {
+  const sentCount = node.lines.length;
+  const error = await Promise.try(call).then(
+    () => undefined,
+    (thrown) => thrown,
+  );
+  expect([error?.code, node.lines.slice(sentCount)], String(call)).toEqual(["bad-request", []]);
+  return error.message;
+}
+
 test.each(Object.entries({ ...WITH_TTL, add }))(
-  "%s warns of a misplaced TTL",
+  "%s refuses a misplaced TTL, and a condition or a dry run that it would drop",
   async (name, call) => {
-    for (const [options, count] of [
-      ["5m", 1],
-      [300, 1],
-      [{ ex: 300 }, 1],
-      [{ ttl: 300 }, 0],
-    ] as const) {
-      const warnings: string[] = [];
-      await call(clientOf(warnings).bucket("b"), name, options as never);
-      expect(warnings).toEqual(Array(count).fill(expect.stringContaining("ttl")));
-    }
+    const warnings: string[] = [];
+    const callWith = (options) => () => call(clientOf(warnings).bucket("b"), name, options);
+    const expiries = [
+      "ex",
+      "PX",
+      "exat",
+      "expirationTtl",
+      "expire_in",
+      "ttlMs",
+      "keepTtl",
+      "maxAge",
+    ];
+    for (const options of ["5m", 300, ...expiries.map((expiry) => ({ [expiry]: 300 }))])
+      expect(await refusalOf(callWith(options))).toContain("ttl");
+    for (const option of ["nx", "XX", "onlyIfNew", "ifNotExists", "condition", "etag", "dryRun"])
+      expect(await refusalOf(callWith({ [option]: true }))).toContain(`"${option}" of ${name}()`);
+    expect(await refusalOf(callWith({ overwrite: false }))).toContain("ifNoneMatch");
+    expect(warnings).toEqual([]);
+    await callWith({ ttl: 300, nx: false, ex: null, overwrite: true })();
+    expect(warnings).toHaveLength(3);
   },
 );
 
-test("a handle and a batch warn of a TTL, and the index of map is none", async () => {
-  const warnings: string[] = [];
-  const bucket = clientOf(warnings).bucket("b", { ttl: "5m" } as never);
-  await bucket.batch([{ op: "put", key: "k", value: 1 }], { ttl: 5 } as never);
-  await Promise.all([1, 2].map(bucket.add as never, bucket));
-  expect(warnings.map((message) => /"ttl" of (\w+)/.exec(message)?.[1])).toEqual([
-    "bucket",
-    "batch",
-  ]);
+test("deletes, handles, batches and adapters refuse what they would drop, and the index of map is no TTL", async () => {
+  const bucket = clientOf().bucket("b");
+  const driver = hutchDriver({ client: clientOf(), bucket: "b" });
+  const kv = new KvNamespace(clientOf(), "b");
+  const plain = new Client({ urls: [NODE_URL], send: node.send });
+  for (const call of [
+    () => bucket.delete("k", { dryRun: true }),
+    () => bucket.delete("k", { dot: "a:1" }),
+    () => bucket.deletePrefix("k", { match: "k*" }),
+    () => bucket.deletePrefix("k", { dry_run: true }),
+    () => bucket.update("k", () => 2, { ifMatch: '"1"' }),
+    () => bucket.touch("k", { expiresAt: "2099-01-01T00:00:00Z" }),
+    () => bucket.watch({ end: "m" }),
+    () => bucket.batch([{ op: "put", key: "k", value: 1 }], { ttl: 5 }),
+    () => bucket.batch([{ op: "delete", key: "k" }], { dryRun: true }),
+    () => clientOf().bucket("b", { ttl: "5m" }),
+    () => clientOf().ensure({ b: { ttl: "2h" } }, { dryRun: true }),
+    () => new HutchClient({ urls: [NODE_URL], keyPrefix: "app:" }),
+    () => plain.delete("b", "k", { dryRun: true }),
+    () => plain.list("b", { prefix: null }),
+    () => hutchDriver({ client: clientOf(), base: "app" }),
+    () => driver.setItem("k", "1", { ex: 60 }),
+    () => driver.setItemRaw("k", "1", { nx: true }),
+    () => driver.removeItem("k", { dryRun: true }),
+    () => driver.clear("", { match: "a*" }),
+    () => kv.put("k", "1", { ttl: 60 }),
+    () => kv.list({ match: "a*" }),
+  ])
+    await refusalOf(call);
+  const added = await Promise.all([1, 2].map(bucket.add as never, bucket));
+  const keys = added.map(({ key }) => key);
+  expect(await Promise.all(keys.map(bucket.touch as never, bucket))).toEqual([true, true]);
+  await bucket.put(keys[0], 3, added[0]);
 });
 
 const LISTINGS: Readonly<
@@ -140,22 +187,21 @@ const LISTINGS: Readonly<
 };
 
 test.each(Object.entries(LISTINGS))(
-  "%s takes a text as its prefix, and warns of an unknown option",
+  "%s takes a text as its prefix, and refuses a selection that it would drop",
   async (name, list) => {
-    const warnings: string[] = [];
-    const bucket = clientOf(warnings).bucket("tenants");
+    const bucket = clientOf().bucket("tenants");
     for (const key of ["acme/1", "other/1"]) await bucket.put(key, 1);
     expect(await list(bucket, "acme/" as never)).toEqual(["acme/1"]);
-    await list(bucket, { match: "acme/*", limit: 5 } as never);
-    expect(warnings).toEqual([`the option "match" of ${name}() has no effect`]);
+    for (const options of [{ match: "acme/*" }, { gte: "b" }, { Prefix: "acme/" }, null, 7])
+      expect(await refusalOf(() => list(bucket, options as never))).toContain(`${name}()`);
   },
 );
 
-test("every function warns once of an unknown option", async () => {
+test("every function warns once of a harmless unknown option", async () => {
   const warnings: string[] = [];
   const bucket = clientOf(warnings).bucket("b");
   const platform = { warn: (message: string) => void warnings.push(message) };
-  const options = { nx: true } as never;
+  const options = { tag: true } as never;
   const calls = [
     ...Object.entries({ ...WITH_TTL, add }).map(
       ([name, call]) =>
@@ -165,16 +211,16 @@ test("every function warns once of an unknown option", async () => {
     ...(["get", "getEntry", "has", "download", "delete"] as const).map(
       (name) => () => bucket[name]("nx", options),
     ),
-    () => bucket.deletePrefix("nx", { nx: true, dryRun: true } as never),
+    () => bucket.deletePrefix("nx", { tag: true, dryRun: true } as never),
     () => bucket.batch([{ op: "get", key: "nx" }], options),
     () => bucket.watch(options),
     () => clientOf(warnings).bucket("b", options),
     () => clientOf(warnings).ensure({}, options),
-    () => hutchDriver({ urls: [NODE_URL], platform, bucket: "b", ttl: 5, nx: true } as never),
+    () => hutchDriver({ urls: [NODE_URL], platform, bucket: "b", ttl: 5, tag: true } as never),
   ];
   for (const call of calls) {
     await call();
-    expect(warnings.splice(0), String(call)).toEqual([expect.stringMatching(/"nx".*ifNoneMatch/)]);
+    expect(warnings.splice(0), String(call)).toEqual([expect.stringContaining('"tag"')]);
   }
 });
 
@@ -241,29 +287,27 @@ test.each(Object.entries(LISTINGS))(
     for (const key of ["a", "m", "z"]) await bucket.put(key, 1);
     const { cursor } = await bucket.list({ limit: 1 });
     expect(await list(bucket, { cursor })).toEqual(["m", "z"]);
-    for (const name of ["prefix", "start", "end", "cursor", "limit", "take", "delimiter"])
+    for (const name of ["start", "end", "cursor", "limit", "take", "delimiter"])
       expect(await list(bucket, { [name]: null }), name).toEqual(["a", "m", "z"]);
   },
 );
 
-test("a prefix of null gets a warning, but an omitted one and other nulls get none", async () => {
+test("a prefix of null is refused, but an omitted one and other nulls get no warning", async () => {
   const warnings: string[] = [];
   const bucket = clientOf(warnings).bucket("paged");
   const watch = async (_, options) => void bucket.watch(options);
   const add = (_, options) => clientOf(warnings).bucket("b").add(1, options);
   for (const [name, call] of Object.entries({ ...LISTINGS, watch, add })) {
-    await call(bucket, { prefix: null });
-    expect(warnings.splice(0)).toEqual([expect.stringContaining(`"prefix" of ${name}() is null`)]);
+    expect(await refusalOf(() => call(bucket, { prefix: null }))).toContain(`prefix of ${name}()`);
     await call(bucket, { prefix: undefined });
   }
   await bucket.list({ cursor: null, start: null });
   expect(warnings).toEqual([]);
 });
 
-test("null is no prefix of add, and lifts no condition", async () => {
+test("null lifts no condition", async () => {
   const bucket = clientOf().bucket("b");
-  const { key } = await bucket.add(1, { prefix: null });
-  expect(key).toHaveLength(26);
+  const { key } = await bucket.add(1);
   await expect(bucket.put(key, 2, { ifMatch: null })).rejects.toThrow();
 });
 
@@ -292,9 +336,8 @@ test("a method warns of the options of other methods, and of metadata without a 
   for (const [name, call] of Object.entries({
     prefix: () => bucket.put("k", 1, { prefix: "a/" }),
     ttl: () => bucket.get("k", { ttl: 5 }),
-    ifMatch: () => bucket.update("k", () => 2, { ifMatch: '"1"' }),
+    ex: () => bucket.delete("none", { ex: 5 }),
     since: () => bucket.list({ since: "5m" }),
-    end: () => bucket.watch({ end: "m" }),
     user: () => bucket.put("k", 1, { metadata: { user: { id: 1 }, at: new Date(), n: 1 } }),
     unset: () => bucket.add(1, { metadata: { unset: undefined } }),
   })) {

@@ -1,5 +1,5 @@
 /** One client and a scripted node: arguments that only JavaScript can pass, and the rare paths of `getOrSet`. */
-import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { deepEqual, ok, rejects } from "node:assert/strict";
 import { HutchClient, text } from "../../src/client/index.ts";
 import { FakeWorld, never, reply } from "./fake-world.ts";
 import type { Scenes } from "../planted/scenes.ts";
@@ -40,11 +40,12 @@ async function oddKeys(): Promise<void> {
 }
 
 async function misplacedTtls(): Promise<void> {
-  const { world, client, bucket, warnings } = stage();
-  await world.run(bucket.getOrSet("k", () => "v", "5m" as never));
-  equal(warnings.length, 1, "a TTL in place of the options needs one warning");
-  client.bucket("b", { ttl: "5m" } as never);
-  equal(warnings.length, 2, "the TTL of a handle needs one warning");
+  const { world, client, bucket } = stage();
+  const refusal = { code: "bad-request" };
+  const bare = world.run(bucket.getOrSet("k", () => "v", "5m" as never));
+  await rejects(bare, refusal, "a TTL in place of the options is dropped");
+  const ofHandle = async () => client.bucket("b", { ttl: "5m" } as never);
+  await rejects(ofHandle, refusal, "the TTL of a handle is dropped");
 }
 
 async function emptyLoader(): Promise<void> {

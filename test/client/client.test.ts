@@ -16,7 +16,10 @@ function clientOf(answer: (url: string) => Response) {
   };
   let count = 0;
   const newIdempotencyKey = () => `key-${++count}`;
-  return { client: new Client({ urls: [A, B], send, newIdempotencyKey }), sent };
+  return {
+    client: new Client({ urls: [A, B], send, newIdempotencyKey, checksAddresses: false }),
+    sent,
+  };
 }
 
 function reply(

@@ -134,7 +134,8 @@ class ClientRun {
         return Uint8Array.of(...now, id);
       };
       const inBatch = async () => {
-        const [result] = await bucket.batch([{ op: "put", key, value: buffer }], options);
+        const { signal } = options;
+        const [result] = await bucket.batch([{ op: "put", key, value: buffer }], { signal });
         if (result!.kind === "failed") throw result!.error;
       };
       const [kind, call, apply] = prng.pick<[string, () => Promise<unknown>, Write["apply"]]>([

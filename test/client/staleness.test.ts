@@ -14,7 +14,7 @@ const FRESH = { "X-Age": "0ms" };
 function flagsOf(answer: Answer, options: Partial<HutchClientOptions> = {}) {
   const world = new FakeWorld(answer);
   const platform = { ...world.platform, wallMs: () => world.nowMs };
-  const client = new HutchClient({ urls: ["http://a:7001"], ...options, platform });
+  const client = new HutchClient({ urls: ["http://a:7001"], token: "own", ...options, platform });
   return { world, client, flags: client.bucket<number>("flags", { maxStalenessMs: 1000 }) };
 }
 
@@ -118,7 +118,7 @@ test.each([-1, NaN, Infinity, "1s"])("the bound %p is refused", async (maxStalen
 let node: LocalNode;
 beforeAll(async () => void (node = await startLocalNode()));
 afterAll(() => node.close());
-const clientOfNode = () => new HutchClient({ urls: [NODE_URL], fetch: node.send });
+const clientOfNode = () => new HutchClient({ urls: [NODE_URL], fetch: node.send, token: "own" });
 const HOUR = { maxStalenessMs: 3_600_000 };
 
 test("every kind of write through the client drops its entry", async () => {

@@ -159,15 +159,15 @@ export const CLIENT: readonly PlantedBug[] = [
   sceneBug(
     "bare-ttl-unreported",
     "A TTL in place of the options is dropped silently.",
-    "bucket.ts",
-    'typeof options === "string" || ',
-    "",
+    "values/known-options.ts",
+    "/string|number/",
+    "/number/",
   ),
   sceneBug(
     "handle-ttl-unreported",
     "The TTL of a handle is dropped silently.",
     "hutch-client.ts",
-    'warnOfUnknownOptions(options, "bucket", this.#calls.platform);',
+    'checkOptions(options, "bucket", this.#calls.platform);',
     "",
   ),
   sceneBug(

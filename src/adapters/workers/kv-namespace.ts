@@ -12,6 +12,7 @@ import { withoutAdvice } from "../../base/text/repeat-advice.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { parseInstant, rfc3339 } from "../../base/text/dates.ts";
 import { KEEP_SIBLINGS, newest, plainBucket, type PlainBucket } from "../newest.ts";
+import { refuseLostOptions } from "../obeyed-options.ts";
 
 export const KEY_BYTES_MAX: number = 512;
 export const VALUE_BYTES_MAX: number = 25 * 1024 * 1024;
@@ -140,6 +141,7 @@ export class KvNamespace {
   async put(key: string, value: PutValue, options: PutOptions = {}): Promise<void> {
     const { expirationTtl: ttl, expiration, metadata } = options;
     checkKey("PUT", key);
+    refuseLostOptions(options, ["expirationTtl", "expiration"], "store", "KV put()");
     const storedMetadata =
       metadata === undefined || metadata === null
         ? undefined
@@ -168,6 +170,7 @@ export class KvNamespace {
    * page continues.
    */
   async list<Meta = unknown>(options: ListOptions = {}): Promise<ListedKeys<Meta>> {
+    refuseLostOptions(options, ["prefix"], "select", "KV list()");
     const limit = options.limit ?? LIMIT_DEFAULT;
     if (!(limit >= 1))
       throw refusal("LIST", "bad-request", 400, `Invalid limit of ${limit}: want at least 1`);

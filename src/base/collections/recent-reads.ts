@@ -151,6 +151,17 @@ export class RecentReads<Result> {
     );
   }
 
+  /** For a read that may neither get nor leave a result. Only the source uses its bound. */
+  async readAlone(boundMs: number, load: Load<Result>): Promise<Result> {
+    return (await load(this.#allowedMs(boundMs, this.#writtenMs))).result;
+  }
+
+  /** The source may be another node than the one that took the last write. */
+  #allowedMs(boundMs: number, writtenMs: number): number {
+    const sinceWriteMs = this.#clock.monoMs() - writtenMs;
+    return Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
+  }
+
   /** Call this when a write of the key has ended, whatever its outcome. Without a key, all keys are dropped. */
   written(key?: string): void {
     this.#writtenMs = this.#clock.monoMs();
@@ -180,11 +191,8 @@ export class RecentReads<Result> {
     timeoutMs: number | undefined,
     load: Load<Result>,
   ): Promise<Recent<Result>> {
-    const clock = this.#clock;
-    // The source may be another node than the one that took the last write.
-    const sinceWriteMs = clock.monoMs() - entry.notBeforeMs;
-    const allowedMs = Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
-    const age = new Age(clock);
+    const allowedMs = this.#allowedMs(boundMs, entry.notBeforeMs);
+    const age = new Age(this.#clock);
     age.add(allowedMs);
     const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
       const addedMs = Math.min(ageMs, allowedMs);

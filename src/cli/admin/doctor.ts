@@ -1,9 +1,10 @@
 /** `hutch doctor`: what is wrong with a cluster and what to do, and with `--out` a report for a bug report. */
 import type { Finding, FindingsReport } from "../../administration/findings.ts";
-import type { Client } from "../../client/client.ts";
-import { connect, ANSWER_TIMEOUT_MS, urlsFrom } from "../console/connect.ts";
+import { Client } from "../../client/client.ts";
+import { ANSWER_TIMEOUT_MS, urlsFrom } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import type { Options } from "../console/option-values.ts";
+import { sendAs } from "../console/credentials.ts";
 import { clustersAmong } from "../console/same-cluster.ts";
 import { printAnswer } from "../console/screen.ts";
 import { counted } from "../console/table.ts";
@@ -29,7 +30,8 @@ export async function doctor(options: Options): Promise<void> {
 
 /** The report of the first node that responds, and a finding if the addresses are of different clusters. */
 async function reportOf(options: Options): Promise<FindingsReport> {
-  const client = connect(options, ANSWER_TIMEOUT_MS);
+  const send = sendAs(options, ANSWER_TIMEOUT_MS);
+  const client = new Client({ urls: urlsFrom(options), send, checksAddresses: false });
   const clusters = await clustersAmong(urlsFrom(options), options);
   if (clusters === "") return withUpgradeFinding(client, await askFindings(client));
   const finding = addressesDiffer(clusters);

@@ -18,7 +18,6 @@ import { type BenchPlan, type BenchShare, benchPlan } from "./bench-plan.ts";
 import { benchReport, readReport } from "./bench-report.ts";
 import { connect, urlsFrom } from "../console/connect.ts";
 import { authoritiesFrom, tokenFrom } from "../console/credentials.ts";
-import { warnOfOtherClusters } from "../console/same-cluster.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
 import { Redrawn, terminalWidth } from "../console/screen.ts";
@@ -40,7 +39,6 @@ export async function bench(options: Options): Promise<void> {
   const then =
     options["compare"] === undefined ? undefined : readReport(String(options["compare"]));
   await checkNodes(urls, plan, options);
-  await warnOfOtherClusters(urls, options);
   const keys = new BenchKeys(plan, options);
   await keys.warnOfData();
   const crew = new BenchCrew(sharesOf(plan, urls, options));
@@ -70,7 +68,8 @@ async function checkNodes(
   plan: BenchPlan,
   options: Options,
 ): Promise<void> {
-  for (const url of urls) {
+  // A client with all addresses refuses those of different clusters.
+  for (const url of new Set([...urls, urls.join()])) {
     const client = connect({ ...options, url }, ANSWER_TIMEOUT_MS);
     await client.get(plan.bucket, "user00000000", plan.consistency);
   }

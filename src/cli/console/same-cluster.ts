@@ -43,7 +43,7 @@ async function tagOf(client: Client): Promise<string> {
   return clusterTagOf((await ask(client, "/v1/cluster")).id);
 }
 
-/** For the commands that use all of their addresses at once, or hand them on. */
+/** For a command that hands its addresses on, and so has no client that compares them. */
 export async function warnOfOtherClusters(
   urls: readonly string[],
   options: Options,

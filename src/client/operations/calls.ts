@@ -49,8 +49,9 @@ export interface Unwritten {
 export interface Round {
   /** It takes further calls until then. */
   untilMs: number;
-  /** That of the call which computes. */
+  /** The signal and the token are those of the call which computes. */
   signal?: AbortSignal | undefined;
+  token?: string | undefined;
   computed?: Promise<Computed>;
 }
 
@@ -235,6 +236,8 @@ export class Calls {
       const request = { method: "GET", path: keyPath(bucket, key), headers } as const;
       return this.key(bucket, key, request, { consistency, timeoutMs }, readLoaded);
     };
+    if (!transport.attempts.mayShare(token))
+      return unlessAborted(recent.readAlone(maxStalenessMs, load), signal);
     const level = `${token}\n${consistency}`;
     const found = recent.read(
       `${bucket}/${key}`,

@@ -3,8 +3,8 @@
  *
  * Simultaneous calls of a key share one computation. A call joins the key's round before it reads, so it also shares a
  * computation that ends during its read. A round takes no more calls once its computation has ended, the client has
- * written the key, or it is `ROUND_MS_MAX` old. The application's `fetch` may give each call other rights, so behind it
- * a call only waits for that computation, and then reads the value itself.
+ * written the key, or it is `ROUND_MS_MAX` old. A call that may have other rights than the one that computes only waits
+ * for that computation, and then reads the value itself.
  *
  * Invariant: a computed value replaces no write. Its condition protects the values of all clients. A delete leaves the
  * key absent, so the value is also dropped if its own client has written the key by the time of its turn.
@@ -60,6 +60,8 @@ export class GetOrSet<Value, Input> {
   readonly #options: GetOrSetOptions;
   readonly #place: string;
   readonly #unwritten: Unwritten;
+  /** `undefined` if the client's function for it has failed. */
+  readonly #token: string | undefined;
   /** The response without a usable value. It is `undefined` if the store has failed, which is then not tried again. */
   #miss: RawEntry | undefined;
 
@@ -68,6 +70,7 @@ export class GetOrSet<Value, Input> {
     this.#calls = calls;
     this.#target = target;
     this.#options = options;
+    this.#token = attempt(RequestError, () => calls.transport.attempts.token);
     this.#place = `${target.bucket}/${target.key}`;
     this.#unwritten = unwritten.get(this.#place) ?? { userCount: 0 };
     unwritten.set(this.#place, this.#unwritten);
@@ -79,7 +82,7 @@ export class GetOrSet<Value, Input> {
       const round = this.#openRound();
       const hit = await this.#read(this.#options);
       if (hit) return hit.value;
-      const isAlone = this.#hasBadKey || (this.#calls.areApart && !this.#miss);
+      const isAlone = this.#hasBadKey || (this.#isApartFrom(round) && !this.#miss);
       let computed = await (isAlone ? this.#lead(compute) : this.#share(round, compute));
       if (!computed) {
         const stored = await this.#readAgain();
@@ -94,6 +97,12 @@ export class GetOrSet<Value, Input> {
         typeof encoded === "string" ? utf8(encoded) : encoded.slice(),
       );
     });
+  }
+
+  #isApartFrom({ computed, token }: Round): boolean {
+    const { areApart, transport } = this.#calls;
+    const hasOtherToken = computed !== undefined && token !== this.#token;
+    return areApart || hasOtherToken || !transport.attempts.mayShare(this.#token);
   }
 
   /** Two such keys may have the same text, and so the same round. */
@@ -187,7 +196,7 @@ export class GetOrSet<Value, Input> {
     hasPresumedAbort: boolean = false,
   ): Promise<Computed | undefined> {
     if (!round.computed) return this.#lead(compute, round);
-    const [{ signal }, { areApart }] = [this.#options, this.#calls];
+    const [{ signal }, areApart] = [this.#options, this.#isApartFrom(round)];
     try {
       const computed = await unlessAborted(round.computed, signal);
       return areApart ? undefined : computed;
@@ -214,6 +223,7 @@ export class GetOrSet<Value, Input> {
   /** Computes for a round, by default one that no other call can join. */
   #lead(compute: Compute<Input>, round: Round = { untilMs: -Infinity }): Promise<Computed> {
     round.signal = this.#options.signal;
+    round.token = this.#token;
     round.computed = this.#using(() => this.#compute(compute)).finally(
       () => (round.untilMs = -Infinity),
     );

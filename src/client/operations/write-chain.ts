@@ -47,7 +47,7 @@ export async function sendChain(
   turn: Turn,
 ): Promise<void> {
   const [writes, items] = chainFrom(turn, calls.chainLengthMax(bucket));
-  if (writes.length < 2) return;
+  if (writes.length < 2 || !calls.transport.attempts.mayShare(writes[0]!.token)) return;
   const results: (Response | undefined)[] = [];
   const read = async (response: Response): Promise<void> => {
     if (!response.ok) throw await problemOf(response);

@@ -13,6 +13,7 @@
 import { BATCH_HEADER, BATCH_VERSION } from "../../base/encoding/batch-groups.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { TROUBLE_HEADER } from "../../base/node-trouble.ts";
+import { TOKENS_HEADER, TOKENS_OFF } from "../../base/tokens-off.ts";
 import { RequestError } from "../values/errors.ts";
 import { RecentMap } from "../values/recent-map.ts";
 import { RetryBudget } from "./retry-budget.ts";
@@ -75,6 +76,17 @@ export class Attempts {
       const detail = `Cannot get a token: ${messageOf(cause)}`;
       throw new RequestError("unauthenticated", detail, { status: -1, retry: "safe", cause });
     }
+  }
+
+  /**
+   * Whether calls with this token may share a request or a result. Without a token of the client's own, the global
+   * `fetch` may add that of the current user, so the calls stay apart unless the nodes check none.
+   *
+   * @param node that of a shared request
+   */
+  mayShare(token: string | undefined, node?: PoolNode): boolean {
+    const { isSharingForced, pool } = this.#options;
+    return !!(token || isSharingForced || (node ?? pool).areTokensOff);
   }
 
   /** @param onProgress is told from time to time how long ago the attempt, or a request ahead of it, has moved */
@@ -200,8 +212,10 @@ export class Attempts {
     pool.answered(node, response.headers.get("X-Node"), nowMs);
     pool.reported(node, response.headers.get(TROUBLE_HEADER), nowMs);
     node.takesBatches = response.headers.get(BATCH_HEADER) === BATCH_VERSION;
+    if (response.headers.has("X-Node"))
+      node.areTokensOff = response.headers.get(TOKENS_HEADER) === TOKENS_OFF;
     // A node without batches is also too old to name its cluster.
-    if (node.takesBatches) this.#options.addressCheck?.runIfDue(nowMs);
+    if (node.takesBatches) void this.#options.addressCheck?.runIfDue(nowMs);
     if (call.isSmall) {
       node.path.called(nowMs - startMs);
       if (nowMs - startMs >= STALL_MS_MIN + 2 * this.#usualMs[+call.isWrite]!)
@@ -227,7 +241,8 @@ export class Attempts {
     const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
     // A plain call is in this queue.
     const isBusy = isPlain && node.queues[call.isWrite ? "write" : "read"]!.runningCount > FEW;
-    if (isBusy && isCoalescing && node.takesBatches) {
+    const { Authorization: token } = init.headers as HeaderFields; // of `requestInit`
+    if (isBusy && isCoalescing && node.takesBatches && this.mayShare(token, node)) {
       const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
       this.#outboxes.set(node, outbox);
       const response = await outbox.send(running, init, sent);

@@ -31,6 +31,8 @@ export interface PoolNode {
   isBalancer: boolean;
   /** Whether its last response has announced batches. */
   takesBatches?: boolean;
+  /** Whether its last response has said that it checks no tokens. */
+  areTokensOff?: boolean;
   readonly health: NodeHealth;
   readonly path: NodePath;
   readonly progress: NodeProgress;
@@ -73,6 +75,12 @@ export class NodePool {
   /** No node that has responded is without batches. */
   get takesBatches(): boolean {
     return this.#nodes.every((node) => node.takesBatches !== false);
+  }
+
+  /** A node has said so, and no node that has responded has failed to. */
+  get areTokensOff(): boolean {
+    const said = this.#nodes.map((node) => node.areTokensOff);
+    return said.includes(true) && !said.includes(false);
   }
 
   /**

@@ -6,7 +6,7 @@ import { inTime } from "./call-clock.ts";
 import type { NodePool, PoolNode } from "./node-pool.ts";
 import type { Platform } from "../platform/platform.ts";
 
-const PROBE_MS = 2000;
+export const PROBE_MS: number = 2000;
 
 /** Returns `undefined` if there is no response in time. It never rejects. */
 export function probe(platform: Platform, url: string): Promise<Response | undefined> {

@@ -46,6 +46,8 @@ export interface TransportOptions extends RetryRules {
   readonly addressCheck?: AddressCheck | undefined;
   /** Whether simultaneous calls may travel in one batch. It ends when a proxy refuses one. */
   isCoalescing?: boolean;
+  /** The application vouches that all calls have the same rights. */
+  readonly isSharingForced?: boolean;
   /** The reads, and the writes, in flight to one node. */
   readonly concurrency?: number | undefined;
   /** 0: none. */

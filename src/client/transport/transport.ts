@@ -99,6 +99,7 @@ export class Transport {
     const running = runningOf(request, call, this.options);
     const { outgoing, bodyBytes } = running;
     call.signal?.throwIfAborted();
+    if (this.options.addressCheck?.isInDoubt) await this.#checkAddresses(running);
     this.#budget.pay();
     const lane = call.lane?.queue;
     if (lane?.enter(1) === false) await this.#wait(running, lane);
@@ -136,6 +137,14 @@ export class Transport {
     } finally {
       lane?.leave();
     }
+  }
+
+  /** The wait leaves the call at least half of its time. */
+  async #checkAddresses({ request, call, clock, timeoutMs }: Running): Promise<void> {
+    const { platform, addressCheck } = this.options;
+    const [startMs, token] = [platform.nowMs(), (): string => this.attempts.token];
+    await addressCheck?.admit(request, token, timeoutMs / 4, call.signal);
+    clock.spentMs += Math.min(platform.nowMs() - startMs, timeoutMs / 2);
   }
 
   #runningMax(kind: CallKind): number {

@@ -1,7 +1,10 @@
 /**
  * The options that each method obeys. JavaScript accepts any option, so one of another method or of another store, such
- * as `nx` or `ex`, would be dropped in silence.
+ * as `nx` or `ex`, would be dropped in silence. It causes an error (`lost-options.ts`) or a warning.
  */
+
+import { type Effect, lostOptionMistake } from "../../base/text/lost-options.ts";
+import { RequestError } from "./errors.ts";
 
 const CALL = ["signal", "timeoutMs", "consistency"];
 const READ = [...CALL, "maxStalenessMs", "resolve", "writeBack", "touch"];
@@ -83,12 +86,27 @@ const KNOWN_OPTIONS = {
   bucket: ["codec", "resolve", "consistency", "maxStalenessMs"],
 };
 
-const EXPIRY = /^(?:ttl|[ep]x(?:at)?|expiration(?:Ttl)?|expires?(?:In|At))$/i;
-const ADVICE: readonly (readonly [names: RegExp, advice: string])[] = [
-  [EXPIRY, '; give "ttl" to each write or to ensure(), in seconds or as "5m"'],
-  [/^nx$/i, '; use ifNoneMatch: "*"'],
-  [/^xx$/i, '; use ifMatch: "*"'],
-];
+/** The other methods only read one key. */
+const EFFECTS: Readonly<Partial<Record<keyof typeof KNOWN_OPTIONS, Effect>>> = {
+  touch: "store",
+  getOrSet: "store",
+  put: "store",
+  add: "store",
+  upload: "store",
+  patch: "store",
+  update: "store",
+  lease: "store",
+  batch: "store",
+  ensure: "store",
+  delete: "delete",
+  deletePrefix: "purge",
+  list: "select",
+  keys: "select",
+  entries: "select",
+  watch: "select",
+  client: "handle",
+  bucket: "handle",
+};
 
 interface Warner {
   readonly warn?: (message: string) => void;
@@ -97,34 +115,43 @@ interface Warner {
 /**
  * @param owner the function that has got the options
  * @param hasResolver the handle resolves siblings, so its reads may write a value
+ * @throws RequestError `bad-request`
  */
-export function warnOfUnknownOptions(
+export function checkOptions(
   options: object,
   owner: Method | "client" | "bucket",
   platform: Warner,
   hasResolver: boolean = false,
 ): void {
+  const [known, effect] = [KNOWN_OPTIONS[owner], EFFECTS[owner]];
+  const where = owner === "client" ? "the client" : `${owner}()`;
+  // `null` is usually a failed lookup, such as that of a user's id, and would select the keys of all users.
+  const hasNullPrefix = Object(options).prefix === null && owner !== "deletePrefix";
+  if (
+    (hasNullPrefix && known.includes("prefix")) ||
+    (effect === "select" && Object(options) !== options)
+  )
+    refuse(`Cannot use the prefix of ${where}: want a string; leave it out if you mean none`);
+  if (effect === "store" && /string|number/.test(typeof options))
+    refuse(
+      `Cannot use a ${typeof options} as the options of ${where}: pass a TTL as { ttl: "5m" }`,
+    );
   if (typeof options !== "object") return;
-  const known = KNOWN_OPTIONS[owner];
   for (const name in options) {
     if (name === "metadata") warnOfLostMetadata(Reflect.get(options, name), platform);
-    if (name === "prefix" && Reflect.get(options, name) === null) warnOfNullPrefix(owner, platform);
     if (known.includes(name) || Reflect.get(options, name) === undefined) continue;
     if ("kind" in options && ENTRY.includes(name)) continue;
     if (known === READ && VALUE.includes(name) && (hasResolver || "resolve" in options)) continue;
-    const where = owner === "client" ? "the client" : `${owner}()`;
-    const advice = ADVICE.find(([names]) => names.test(name))?.[1] ?? "";
-    platform.warn?.(`the option "${name}" of ${where} has no effect${advice}`);
+    // The result of a write may be passed on for its context.
+    const isOfResult = name === "etag" && "context" in options;
+    if (effect && !isOfResult) refuse(lostOptionMistake(name, options, known, effect, where));
+    platform.warn?.(`the option "${name}" of ${where} has no effect`);
   }
 }
 
-/** It is usually a failed lookup, such as that of a user's id, and then selects the keys of all users. */
-function warnOfNullPrefix(owner: Method | "client" | "bucket", platform: Warner): void {
-  if (owner === "deletePrefix" || !KNOWN_OPTIONS[owner].includes("prefix")) return;
-  const effect = owner === "add" ? "the key gets no prefix" : "it selects all keys of the bucket";
-  platform.warn?.(
-    `the option "prefix" of ${owner}() is null, so ${effect}; omit it if you mean that`,
-  );
+/** @param mistake "" for none */
+function refuse(mistake: string): void {
+  if (mistake !== "") throw new RequestError("bad-request", mistake);
 }
 
 /** A number, a `Date` or an id object has a text of its own. */

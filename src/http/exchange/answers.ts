@@ -2,6 +2,7 @@
  * The responses that every route may give: JSON, empty, or a problem. All carry `X-Request-Id` and
  * `X-Node`.
  */
+import { TOKENS_HEADER, TOKENS_OFF } from "../../base/tokens-off.ts";
 import { BATCH_VERSION } from "../../base/encoding/batch-groups.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { ClientAborted } from "../request/body-reader.ts";
@@ -27,13 +28,19 @@ export type HeaderBlock = Record<string, string>;
  * (RFC 9111, 4.2.2).
  */
 export function baseHeaders(exchange: Exchange): HeaderBlock {
-  return {
+  const headers: HeaderBlock = {
     "Cache-Control": "no-store",
     "Cross-Origin-Resource-Policy": RESOURCE_POLICY,
     "X-Request-Id": exchange.id,
     "X-Node": exchange.services.kv.nodeId,
     "X-Batch": BATCH_VERSION,
   };
+  noteTokensOff(exchange, headers);
+  return headers;
+}
+
+export function noteTokensOff({ services }: Exchange, headers: HeaderBlock): void {
+  if (services.access === undefined) headers[TOKENS_HEADER] = TOKENS_OFF;
 }
 
 /**

@@ -22,7 +22,13 @@ import type {
 import { preferredType, requireType, mediaTypeOf } from "../text/accept.ts";
 import { RESOURCE_POLICY } from "../gate/cors.ts";
 import { ageHeaders } from "../gate/hot-answers.ts";
-import { type HeaderBlock, bytesAnswer, emptyAnswer, problemAnswer } from "./answers.ts";
+import {
+  type HeaderBlock,
+  bytesAnswer,
+  emptyAnswer,
+  problemAnswer,
+  noteTokensOff,
+} from "./answers.ts";
 import { httpDate, rfc3339 } from "../../base/text/dates.ts";
 import type { Exchange } from "./exchange.ts";
 import { HeaderScratch } from "./header-scratch.ts";
@@ -95,6 +101,7 @@ function readHeaders(exchange: Exchange, bucketN: number, result: ReadResult): H
     "X-Node": exchange.services.kv.nodeId,
     "X-Batch": BATCH_VERSION,
   };
+  noteTokensOff(exchange, headers);
   if (replies.n < bucketN) headers["X-Effective-N"] = String(replies.n);
   if (result.session !== "") headers["X-Session"] = result.session;
   if (result.readRepair !== "") headers["X-Read-Repair"] = result.readRepair;

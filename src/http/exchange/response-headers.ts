@@ -9,8 +9,10 @@ export const RESPONSE_HEADERS = {
   "X-Peer-Links":
     "`far`, `lossy` or `cut-off`, while the node has bad links to the other nodes. Another node may serve better.",
   "X-Ignored":
-    "The options without which the request was served, such as `?prefix, idempotency-key`. It lists at most eight.",
+    "The options without which the request was served, such as `?limit, idempotency-key`. It lists at most eight.",
   "X-Batch": "`1` says that the node takes batches of HTTP requests, as the client sends them.",
+  "X-Tokens":
+    "`off` says that the node checks no tokens. Only then do the calls of a client without a token share requests.",
   "X-Send-Alone":
     "Marks a value that is too large for such a batch. The node then tells the client to read it alone.",
   ETag: "The version of the key, for `If-Match`, `If-None-Match` and `If-Range`.",

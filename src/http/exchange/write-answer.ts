@@ -9,7 +9,7 @@ import {
 } from "../../quorum/operation.ts";
 import { RESOURCE_POLICY } from "../gate/cors.ts";
 import { rfc3339 } from "../../base/text/dates.ts";
-import type { HeaderBlock } from "./answers.ts";
+import { type HeaderBlock, noteTokensOff } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
 import { HeaderScratch } from "./header-scratch.ts";
 import { addStateHeaders } from "./read-answer.ts";
@@ -44,6 +44,7 @@ export function writeHeaders(
     "X-Node": exchange.services.kv.nodeId,
     "X-Batch": BATCH_VERSION,
   };
+  noteTokensOff(exchange, headers);
   // A cache keeps no tombstones.
   if (result.context === "") for (const name of ["ETag", "X-Causal-Context"]) delete headers[name];
   if (acks.n < properties.n) headers["X-Effective-N"] = String(acks.n);

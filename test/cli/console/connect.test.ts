@@ -39,19 +39,22 @@ test.each([
   }
 });
 
-test("an address that says nothing is waited for once, and the node that answers first stays the one", async () => {
+test("an address that says nothing gets one request, and the node that answers first stays the one", async () => {
   let waited = 0;
   const silent = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
-    fetch: () => (waited++, new Promise<Response>(() => undefined)),
+    fetch({ url }) {
+      if (!url.endsWith("/healthz")) waited++;
+      return new Promise<Response>(() => undefined);
+    },
   });
   const named: (string | null)[] = [];
   const near = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
-    fetch({ headers }) {
-      named.push(headers.get("X-Node"));
+    fetch({ url, headers }) {
+      if (!url.endsWith("/healthz")) named.push(headers.get("X-Node"));
       return Response.json(SUMMARY, { headers: { "X-Node": "n2" } });
     },
   });

@@ -78,8 +78,22 @@ export const MISTAKES: readonly Mistake[] = [
         await read();
         await until("the client warns", () => warnings.length > 0);
         expect(warnings).toEqual([expect.stringContaining(`${other.url} is in cluster`)]);
+        await expect(read()).rejects.toMatchObject({ code: "bad-config" });
       }
       const urlOf = (listed: readonly Machine[]) => ["--url", listed.map(({ url }) => url).join()];
+      for (const command of [
+        ["put", "demo/k", "v"],
+        ["list", "demo"],
+        ["bench", "--bucket", "demo"],
+      ]) {
+        const { exitCode, stderr } = await other.hutch([...command, ...urlOf(mixed)]);
+        expect([exitCode, stderr]).toEqual([78, expect.stringContaining("it is not linked")]);
+      }
+      const nodes = await other.hutch(["nodes", ...urlOf(mixed)]);
+      expect([nodes.exitCode, nodes.stderr]).toEqual([
+        0,
+        expect.stringContaining("different clusters"),
+      ]);
       const [doctor, env] = await Promise.all([
         other.hutch(["doctor", "--json", ...urlOf(mixed)]),
         other.hutch(["env", ...urlOf(mixed)]),
@@ -90,6 +104,7 @@ export const MISTAKES: readonly Mistake[] = [
       ]);
       const [{ code, message, remedy }] = JSON.parse(doctor.stdout).findings;
       expect([doctor.exitCode, code]).toEqual([1, "addresses-differ"]);
+      expect(doctor.stderr).not.toContain("different clusters");
       expect(remedy).toStartWith("List the addresses of only one cluster");
       const [, stranger] = [...message.matchAll(/(\S+) is in cluster/g)].map(([, url]) => url);
       const mended = mixed.filter(({ url }) => url !== stranger);

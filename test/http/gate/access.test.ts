@@ -1,6 +1,8 @@
 /** Tokens, roles, places, rates, and what is written about them. */
+import { AsyncLocalStorage } from "node:async_hooks";
 import { createHash } from "node:crypto";
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
+import { HutchClient, type HutchClientOptions } from "../../../src/client/index.ts";
 import { Access, accessRuleOf } from "../../../src/http/gate/access.ts";
 import type { AppOptions } from "../../../src/http/exchange/services.ts";
 import { ROUTES } from "../../../src/http/routes.ts";
@@ -484,4 +486,66 @@ test("without authentication nothing is asked, and the acts are of anybody", asy
   expect((await send("GET", "/v1/kv/demo/a")).status).toBe(404);
   expect((await send("POST", "/v1/admin/flush")).status).toBe(202);
   expect(lines[0]!["who"]).toBe("anybody");
+});
+
+describe("a client behind a global fetch that adds the current user's token", () => {
+  const user = new AsyncLocalStorage<string>();
+  const USERS = [entry("ann", ["read", "write"]), entry("bob", ["metrics"])];
+
+  /** Ann may use the bucket, and Bob may not. */
+  async function stage(hasTokens: boolean, options: Partial<HutchClientOptions> = {}) {
+    const { app } = hasTokens ? guarded(USERS) : fixture();
+    const paths: string[] = [];
+    const spy = spyOn(globalThis, "fetch").mockImplementation(async (url, init) => {
+      paths.push(new URL(url).pathname);
+      const headers = { ...bearer(tokenOf(user.getStore()!)), ...init.headers };
+      const response = await app.fetch(new Request(url, { ...init, headers }));
+      // The fake store reports no age, without which no result is kept.
+      response.headers.set("X-Age", "0ms");
+      return response;
+    });
+    const bucket = new HutchClient({ urls: ["http://localhost:7001"], ...options }).bucket("demo");
+    await user.run("ann", () => bucket.put("k", "of ann"));
+    /** The distinct outcomes of Bob's calls, each of which begins right after one of Ann's. */
+    const ofBob = async (call: () => Promise<unknown>) => {
+      const outcome = (name: string) => user.run(name, call).catch(({ code }) => code);
+      const pairs = Array.from({ length: 50 }, () => Promise.all([outcome("ann"), outcome("bob")]));
+      return [...new Set((await Promise.all(pairs)).map(([, bob]) => bob))];
+    };
+    const computed = () => {
+      const name = user.getStore();
+      return bucket.getOrSet("page", async () => `of ${name}`, { onError: () => undefined });
+    };
+    return { bucket, paths, ofBob, computed, [Symbol.dispose]: () => spy.mockRestore() };
+  }
+
+  test("shares no request and no result", async () => {
+    using staged = await stage(true);
+    const { bucket, paths, ofBob, computed } = staged;
+    expect(await ofBob(() => bucket.get("k"))).toEqual(["forbidden"]);
+    expect(await ofBob(() => bucket.get("k", { maxStalenessMs: 60_000 }))).toEqual(["forbidden"]);
+    expect(await ofBob(computed)).toEqual(["of bob"]);
+    expect(await ofBob(() => bucket.put("k", user.getStore()))).toEqual(["forbidden"]);
+    expect(paths).not.toContain("/v1/batch");
+  });
+
+  test("shares no computation between the tokens of its own function", async () => {
+    using staged = await stage(true, { token: () => tokenOf(user.getStore()!) });
+    expect(await staged.ofBob(staged.computed)).toEqual(["of bob"]);
+  });
+
+  test.each([
+    ["once a node has said that tokens are off", false, {}],
+    ["with a token of its own", true, { token: tokenOf("ann") }],
+    ["with coalesce: true", true, { coalesce: true }],
+  ])("shares requests and results %s", async (_, hasTokens, options) => {
+    using staged = await stage(hasTokens, options);
+    const { bucket, paths, ofBob, computed } = staged;
+    await ofBob(() => bucket.get("k"));
+    expect(paths).toContain("/v1/batch");
+    paths.length = 0;
+    expect(await ofBob(() => bucket.get("k", { maxStalenessMs: 60_000 }))).toEqual(["of ann"]);
+    expect(paths).toHaveLength(1);
+    if (!("coalesce" in options)) expect(await ofBob(computed)).toEqual(["of ann"]);
+  });
 });

@@ -26,9 +26,9 @@ export interface HutchDriver {
 	getItemRaw(key: string): Promise<Uint8Array | null>;
 	setItem(key: string, value: string, options?: ItemOptions): Promise<void>;
 	setItemRaw(key: string, value: unknown, options?: ItemOptions): Promise<void>;
-	removeItem(key: string): Promise<void>;
-	getKeys(base?: string): Promise<string[]>;
-	clear(base?: string): Promise<void>;
+	removeItem(key: string, options?: object): Promise<void>;
+	getKeys(base?: string, options?: object): Promise<string[]>;
+	clear(base?: string, options?: object): Promise<void>;
 }
 export interface ItemOptions {
 	/** Seconds; 0 for no expiry, unless the bucket has a `ttl`. */

@@ -25,8 +25,8 @@ export interface HutchClientOptions {
 	/** The reads, and the writes, in flight to one node; more calls wait. Default: 128; see docs/client.md. */
 	readonly concurrency?: number | undefined;
 	/**
-	* Whether simultaneous calls travel in one request, if the node takes that. Default: true, but false with the option
-	* `fetch`, which may treat each call differently.
+	* Whether simultaneous calls travel in one request, if the node takes that. By default they do, except with the
+	* option `fetch`, or without a `token` while the nodes may check one. `true`: all calls have the same rights.
 	*/
 	readonly coalesce?: boolean | undefined;
 	/** The consistency level of calls and handles that set none. Default: the bucket's level, else QUORUM. */

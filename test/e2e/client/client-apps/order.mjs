@@ -170,6 +170,8 @@ export const scenes = {
   async "a put after a cached read replaces another client's write"(given) {
     const requests = [];
     const [own, other] = [bucketOf(given, { fetch: recording(requests) }), bucketOf(given)];
+    // A client without a token keeps no result before a node has said that tokens are off.
+    await own.has("any");
     for (const read of ["get", "getEntry"]) {
       await other.put(read, "first");
       await own[read](read, { maxStalenessMs: 60_000 });

@@ -114,18 +114,18 @@ export const scenes = {
     assert.ok(proxy.connectionCount() <= 2, `${proxy.connectionCount()} connections`);
   },
 
-  async "a put in a batch keeps its type, and a foreign expiry causes one warning"(given) {
+  async "a put in a batch keeps its type, and a foreign expiry is refused unless a TTL is beside it"(
+    given,
+  ) {
     const warnings = [];
     console.warn = (message) => warnings.push(message);
     const bucket = bucketOf(given);
     await bucket.batch([{ op: "put", key: "a", value: { a: 1 } }]);
     assert.equal((await bucket.getEntry("a")).contentType, "application/json");
-    for (const options of [{ ex: 60 }, { ex: 60 }, { expirationTtl: 60 }, { ex: 60, ttl: 60 }])
-      await bucket.put("a", 1, options);
-    assert.deepEqual(
-      warnings.map((message) => /"(\w+)".*"ttl"/.exec(message)[1]),
-      ["ex", "expirationTtl"],
-    );
+    for (const options of [{ ex: 60 }, { expirationTtl: 60 }])
+      await assert.rejects(bucket.put("a", 1, options), /give "ttl"/);
+    for (const value of [1, 2]) await bucket.put("a", value, { ex: 60, ttl: 60 });
+    assert.deepEqual(warnings, ['hutch: the option "ex" of put() has no effect']);
   },
 
   async "100 puts to one key pass a slow link in a few round trips"(given) {

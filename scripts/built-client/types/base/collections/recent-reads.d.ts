@@ -70,6 +70,8 @@ export declare class RecentReads<Result> {
 	* @param timeoutMs that `load` obeys; only reads with an equal timeout share a load, and so none with NaN
 	*/
 	read(key: string, level: string, boundMs: number, timeoutMs: number | undefined, load: Load<Result>): Recent<Result> | Promise<Recent<Result>>;
+	/** For a read that may neither get nor leave a result. Only the source uses its bound. */
+	readAlone(boundMs: number, load: Load<Result>): Promise<Result>;
 	/** Call this when a write of the key has ended, whatever its outcome. Without a key, all keys are dropped. */
 	written(key?: string): void;
 }

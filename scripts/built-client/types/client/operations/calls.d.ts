@@ -24,8 +24,9 @@ export interface Unwritten {
 export interface Round {
 	/** It takes further calls until then. */
 	untilMs: number;
-	/** That of the call which computes. */
+	/** The signal and the token are those of the call which computes. */
 	signal?: AbortSignal | undefined;
+	token?: string | undefined;
 	computed?: Promise<Computed>;
 }
 export interface Computed {

@@ -9,6 +9,13 @@ export declare class Attempts {
 	constructor(options: TransportOptions);
 	/** The token of the next attempt; "" for none. */
 	get token(): string;
+	/**
+	* Whether calls with this token may share a request or a result. Without a token of the client's own, the global
+	* `fetch` may add that of the current user, so the calls stay apart unless the nodes check none.
+	*
+	* @param node that of a shared request
+	*/
+	mayShare(token: string | undefined, node?: PoolNode): boolean;
 	/** @param onProgress is told from time to time how long ago the attempt, or a request ahead of it, has moved */
 	run<Answer>(running: Running, first: PoolNode, read: Reader<Answer>, onProgress: (idleMs: number) => void): Promise<Answer>;
 }

@@ -24,6 +24,8 @@ export interface PoolNode {
 	isBalancer: boolean;
 	/** Whether its last response has announced batches. */
 	takesBatches?: boolean;
+	/** Whether its last response has said that it checks no tokens. */
+	areTokensOff?: boolean;
 	readonly health: NodeHealth;
 	readonly path: NodePath;
 	readonly progress: NodeProgress;
@@ -40,6 +42,8 @@ export declare class NodePool {
 	get firstUrl(): string;
 	/** No node that has responded is without batches. */
 	get takesBatches(): boolean;
+	/** A node has said so, and no node that has responded has failed to. */
+	get areTokensOff(): boolean;
 	/**
 	* The node for the next attempt.
 	*
