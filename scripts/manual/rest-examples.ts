@@ -74,7 +74,7 @@ $ curl localhost:7001/v1/buckets
 `,
   "PUT /v1/buckets/{bucket}": `
 $ curl -X PUT localhost:7001/v1/buckets/cart -H 'Content-Type: application/json' -d '{"blindPut":"sibling","siblingsMax":10}'
-{"n":3,"conflicts":"siblings","blindPut":"sibling","consistency":"QUORUM","strict":false,"strong":false,"cache":null,"ttl":0,"siblingsMax":10,"valueBytesMax":1048576,"links":[],"readOnly":false}
+{"n":3,"conflicts":"siblings","blindPut":"sibling","consistency":"QUORUM","strict":false,"strong":false,"cache":null,"ttl":0,"siblingsMax":10,"valueBytesMax":1048576,"links":[],"readOnly":false,"kindChosen":false}
 
 $ curl -X PUT localhost:7001/v1/kv/cart/7 -d 'tea, honey'
 

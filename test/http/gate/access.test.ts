@@ -512,9 +512,15 @@ describe("a client behind a global fetch that adds the current user's token", ()
       const pairs = Array.from({ length: 50 }, () => Promise.all([outcome("ann"), outcome("bob")]));
       return [...new Set((await Promise.all(pairs)).map(([, bob]) => bob))];
     };
+    /** What Ann and Bob get when both compute a page at once. */
     const computed = () => {
-      const name = user.getStore();
-      return bucket.getOrSet("page", async () => `of ${name}`, { onError: () => undefined });
+      const pageOf = (name: string) =>
+        user.run(name, () =>
+          bucket.getOrSet("page", async () => (await Bun.sleep(5), `of ${name}`), {
+            onError: () => undefined,
+          }),
+        );
+      return Promise.all(["ann", "bob"].map(pageOf));
     };
     return { bucket, paths, ofBob, computed, [Symbol.dispose]: () => spy.mockRestore() };
   }
@@ -524,14 +530,14 @@ describe("a client behind a global fetch that adds the current user's token", ()
     const { bucket, paths, ofBob, computed } = staged;
     expect(await ofBob(() => bucket.get("k"))).toEqual(["forbidden"]);
     expect(await ofBob(() => bucket.get("k", { maxStalenessMs: 60_000 }))).toEqual(["forbidden"]);
-    expect(await ofBob(computed)).toEqual(["of bob"]);
+    expect(await computed()).toEqual(["of ann", "of bob"]);
     expect(await ofBob(() => bucket.put("k", user.getStore()))).toEqual(["forbidden"]);
     expect(paths).not.toContain("/v1/batch");
   });
 
   test("shares no computation between the tokens of its own function", async () => {
     using staged = await stage(true, { token: () => tokenOf(user.getStore()!) });
-    expect(await staged.ofBob(staged.computed)).toEqual(["of bob"]);
+    expect(await staged.computed()).toEqual(["of ann", "of bob"]);
   });
 
   test.each([
@@ -546,6 +552,6 @@ describe("a client behind a global fetch that adds the current user's token", ()
     paths.length = 0;
     expect(await ofBob(() => bucket.get("k", { maxStalenessMs: 60_000 }))).toEqual(["of ann"]);
     expect(paths).toHaveLength(1);
-    if (!("coalesce" in options)) expect(await ofBob(computed)).toEqual(["of ann"]);
+    expect(new Set(await computed()).size).toBe(1);
   });
 });
