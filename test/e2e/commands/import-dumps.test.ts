@@ -135,6 +135,9 @@ test("a large file is stored on a node whose request-timeout-max is low", async 
   expectExit(await store.run("put", "media/video", "--file", path), 0);
 });
 
+/** The empty import by which the command asks whether a node takes an `Idempotency-Key`. */
+const PROBE = "\n";
+
 test("the command retries only failed records, in the order of their key, and no increment that may be applied", async () => {
   const bodies: string[] = [];
   const failures = ["", "write-indeterminate", "unavailable", "write-indeterminate", "", ""];
@@ -143,7 +146,8 @@ test("the command retries only failed records, in the order of their key, and no
     port: 0,
     async fetch(request) {
       if (request.method !== "POST") return fetch(store.url + new URL(request.url).pathname);
-      const codes = bodies.push(await request.text()) === 1 ? failures : [];
+      const body = await request.text();
+      const codes = body !== PROBE && bodies.push(body) === 1 ? failures : [];
       const errors = codes.flatMap((code, at) => (code ? { line: at + 1, code, detail: "" } : []));
       const headers = { "X-Node": "n1" };
       return Response.json({ imported: 3, failed: errors.length, errors }, { headers });
@@ -157,7 +161,7 @@ test("the command retries only failed records, in the order of their key, and no
   const run = await slow.run("import", "hits", file("hits.ndjson", lines.join("")));
   expect(expectExit(run, 78).stderr).toContain("line 2: write-indeterminate");
   expect(run.stderr).toContain("imported 5, failed 1");
-  expect(bodies).toEqual([lines.join(""), lines[2]! + lines[3] + lines[5]]);
+  expect(bodies).toEqual([lines.join(""), `\n\n${lines[2]}${lines[3]}\n${lines[5]}`]);
 });
 
 test("every failure is shown with its key, by the command and over HTTP", async () => {
@@ -194,7 +198,8 @@ test.each(["quota-exceeded", "cache-full"])(
       port: 0,
       async fetch(request) {
         if (request.method !== "POST") return fetch(store.url + new URL(request.url).pathname);
-        const isFirst = bodies.push(await request.text()) === 1;
+        const body = await request.text();
+        const isFirst = body !== PROBE && bodies.push(body) === 1;
         const errors = isFirst ? [{ line: 2, code, detail: "it is full" }] : [];
         return Response.json({ failed: errors.length, errors }, { headers: { "X-Node": "n1" } });
       },
@@ -208,7 +213,7 @@ test.each(["quota-exceeded", "cache-full"])(
     expect(expectExit(await run(), 78).stderr).toContain("hutch: it is full");
     expect(bodies).toHaveLength(1);
     expectExit(await run(), 0);
-    expect(bodies.slice(1)).toEqual([lines[1]! + lines[1000]]);
+    expect(bodies.slice(1)).toEqual([lines[1] + "\n".repeat(998) + lines[1000]]);
   },
 );
 

@@ -13,8 +13,8 @@ const notes = client.bucket<string>("notes");
 const added = [await notes.add("a", { prefix: "ann/" }), await notes.add("b", { prefix: "bob/" })];
 const keys = added.map(({ key }) => key);
 
-// A prefix that is `null` gets a warning and no error, and selects all keys.
-const options = JSON.parse('{"prefix":null}');
+// A bound that is `null` counts as absent. This release also took such a prefix, which throws since 0.12.0.
+const options = JSON.parse('{"start":null}');
 const listed: string[] = [];
 for await (const key of notes.keys(options)) listed.push(key);
 deepStrictEqual(listed, keys);
