@@ -64,8 +64,11 @@ test("what is gone, or of another kind, is found; what is new is none of it", ()
 
 /** Statuses that say "this is not there": later it may be. */
 const NOT_THERE = [405, 501];
+/** A strong bucket refused this write, and now serves it at `STRONG`. */
+const WEAK_WRITE = "curl $U/v1/kv/seats/12a -X PUT -d bob -H 'X-Consistency: ONE'";
 
 function changesOf(now: Answer | undefined, was: Answer): string[] {
+  if (was.request === WEAK_WRITE && now?.status === 204) return [];
   if (now !== undefined && now.status !== was.status && NOT_THERE.includes(was.status)) return [];
   if (now?.status !== was.status) return [`${was.request}: was ${was.status}, is ${now?.status}`];
   const headers = was.headers.filter((name) => !now.headers.includes(name));

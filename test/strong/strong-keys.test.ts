@@ -257,9 +257,10 @@ describe("strong keys", () => {
     expect(put(leader, "a", "4").status).toBe(204);
   });
 
-  test("weaker writes are refused, and STRONG is for strong buckets only", () => {
+  test("weaker writes are served, and STRONG is for strong buckets only", () => {
     const { cluster, put } = strongCluster("levels");
-    expect(put(0, "a", "1", { "X-Consistency": "QUORUM" }).status).toBe(400);
+    expect(put(0, "a", "1", { "X-Consistency": "QUORUM" }).status).toBe(204);
+    expect(put(0, "a", "1", { "X-Consistency": "ALL" }).status).toBe(400);
     expect(put(0, "a", "1", { "X-Consistency": "strong" }).status).toBe(204);
     const headers = { "X-Consistency": "STRONG" };
     const weak = cluster.request(0, "/v1/kv/other/a", { method: "PUT", body: "1", headers });

@@ -463,10 +463,11 @@ class PointsRun {
   }
 
   #ask(method, path, body?, headers = JSON_TYPE) {
+    let first = "Idempotency-Key" in headers ? { "X-Attempt": "first" } : {};
     for (let attempt = 1; ; attempt++) {
-      const answer = this.#until(
-        this.#cluster.send(this.#prng.pick(this.#reachable), path, { method, body, headers }),
-      );
+      const init = { method, body, headers: { ...headers, ...first } };
+      const answer = this.#until(this.#cluster.send(this.#prng.pick(this.#reachable), path, init));
+      if (answer.status !== 503) first = {};
       if (answer.status <= 300 || answer.status === 404) return answer;
       if (attempt === ATTEMPTS_MAX) throw new Violation(`${path}: ${answer.status} ${answer.text}`);
       this.#cluster.world.run(500);

@@ -33,7 +33,10 @@ const CALLS = {
 
 function damagedCluster(seed: string, properties: object) {
   const cluster = formed(seed, { flags: FLAGS });
-  cluster.request(0, "/v1/buckets/b", { method: "PUT", body: JSON.stringify(properties) });
+  cluster.request(0, "/v1/buckets/b", {
+    method: "PUT",
+    body: JSON.stringify({ strong: false, ...properties }),
+  });
   cluster.world.run(1000);
   for (const key of KEYS) expect(put(cluster, 0, key, VALUE, { "X-TTL": "3600" }).status).toBe(204);
   const exported = cluster.request(0, "/v1/export/b").text.split("\n");

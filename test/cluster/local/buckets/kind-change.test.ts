@@ -51,6 +51,8 @@ test("kind change: every interface writes to an open bucket, and none through a 
       const answer = cluster.request(0, path, init);
       return answer.status < 300 && isAcknowledged(answer);
     });
+  for (const bucket of ["open", "plain"])
+    expect(setBucket(cluster, 0, bucket, { strong: false }).status).toBe(200);
   expect(acknowledged("open")).not.toContain(false);
   expect(setBucket(cluster, 0, "strong", STRONG).status).toBe(200);
   expect(setBucket(cluster, 0, "cache", CACHE).status).toBe(200);
@@ -216,11 +218,8 @@ test.each(["down", "dead but not suspected"])(
   },
 );
 
-test.each([
-  ["an ordinary bucket becomes strong", {}, STRONG],
-  ["a cache becomes strong", CACHE, STRONG],
-  ["a bucket with a durable level becomes a cache", { consistency: "w=2, dw=2" }, CACHE],
-])("kind change: a PUT without a level may be retried if %s during its upload", (_, from, to) => {
+/** The response to a PUT without a level, whose bucket changes during its upload. */
+function putDuringChange(from: object, to: object) {
   const cluster = formed("slow upload");
   expect(setBucket(cluster, 0, "b", from).status).toBe(200);
   const { readable: body, writable } = new TransformStream();
@@ -229,7 +228,22 @@ test.each([
   expect(cluster.request(0, "/v1/buckets/b", setting(to)).status).toBe(200);
   const upload = writable.getWriter();
   void upload.write(utf8("x")).then(() => upload.close());
-  const answer = cluster.world.runUntil(sent) as Answer;
+  return { cluster, answer: cluster.world.runUntil(sent) as Answer };
+}
+
+test.each([{}, CACHE])(
+  "kind change: a PUT is served if %j becomes strong during its upload",
+  (from) => {
+    const { cluster, answer } = putDuringChange(from, STRONG);
+    expect([answer.status, get(cluster, 1, "k").text]).toEqual([204, "x"]);
+  },
+);
+
+test.each([
+  ["a strong bucket becomes ordinary", STRONG, { strong: false }],
+  ["a bucket with a durable level becomes a cache", { consistency: "w=2, dw=2" }, CACHE],
+])("kind change: a PUT without a level may be retried if %s during its upload", (_, from, to) => {
+  const { cluster, answer } = putDuringChange(from, to);
   expect(JSON.parse(answer.text)).toMatchObject({ status: 503, retry: "safe" });
   expect(get(cluster, 0, "k").status).toBe(404);
   expect(put(cluster, 0, "k", "x").status).toBe(204);
@@ -238,8 +252,9 @@ test.each([
 test("kind change: a write of Redis, an import or a deletion with the level of the old kind may be retried", () => {
   const cluster = formed("old level");
   const { local, clients } = cluster.clusterOf(0);
-  const unnamed = strictDefault(local.buckets.get("b").kind, 3);
   expect(setBucket(cluster, 0, "b", STRONG).status).toBe(200);
+  const unnamed = strictDefault(local.buckets.get("b").kind, 3);
+  expect(setBucket(cluster, 0, "b", { strong: false }).status).toBe(200);
   const codeAt = (consistency: typeof unnamed): unknown =>
     cluster.world.runUntil(
       clients.keys
@@ -247,5 +262,5 @@ test("kind change: a write of Redis, an import or a deletion with the level of t
         .catch(({ code }: HutchError) => code),
     );
   expect(codeAt(unnamed)).toBe("unavailable");
-  expect(codeAt(levelConsistency("QUORUM", 3, true))).toBe("bad-consistency");
+  expect(codeAt(levelConsistency("STRONG", 3, true))).toBe("bad-consistency");
 });

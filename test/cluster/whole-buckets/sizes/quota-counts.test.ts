@@ -93,7 +93,7 @@ const WAYS: Record<string, (bucket: string) => void> = {
 
 test.each(Object.keys(WAYS))("the bytes of a write count for the share: %s", (way) => {
   const bucket = `app.db${1 + Object.keys(WAYS).indexOf(way)}`;
-  create(bucket, { quotaBytes: 50_000, valueBytesMax: "32MiB" });
+  create(bucket, { strong: false, quotaBytes: 50_000, valueBytesMax: "32MiB" });
   expect([countsOf(() => put(bucket)), countsOf(() => WAYS[way]!(bucket))]).toEqual([1, 0]);
   // The write that starts the count may be judged before or after its end.
   const init = { method: "PUT", body: "value" };
