@@ -21,6 +21,7 @@ import { INVALID_CURSOR, PAGE_KEYS, SCOPE_BYTES_MAX, type ScanPage } from "./sca
 import { maySweep, planSweep } from "./sweeping-script.ts";
 import { kindOf } from "./values/typed-value.ts";
 import { SYNTAX_ERROR, Words, expectFlushMode } from "./words.ts";
+import { drawKey } from "./draw-key.ts";
 import { Rename } from "./rename.ts";
 import { aboutChannels, publish } from "./pubsub/channel-commands.ts";
 import { costOfPage } from "../quorum/call-cost.ts";
@@ -237,6 +238,10 @@ async function setEach(bucket: BucketCommands, words: Words): Promise<Reply> {
 }
 
 async function randomKey(bucket: BucketCommands): Promise<Reply> {
+  const drawn = await drawKey(bucket, allowedPrefixOf(bucket, "*"));
+  if (drawn === undefined) return null;
+  if ((await bucket.absentAmong([drawn])).size === 0) return drawn;
+  // The key has just been deleted, or a delete hides it.
   for await (const keys of pagesOf(bucket, "*"))
     if (keys.length > 0) return keys[bucket.world.random.u32() % keys.length]!;
   return null;

@@ -111,7 +111,7 @@ function changeOf(
   excerpt: Excerpt | undefined,
 ): Change {
   if (!room.isChanged) return "none";
-  const entry = room.entry(key);
+  const entry = room.finalEntry(key);
   if (entry === undefined) return "deleted";
   // A script can put one long string into a list many times, and encoding would copy each.
   const length = entry.value.kind === "string" ? 0 : textLengthOf(entry.value);

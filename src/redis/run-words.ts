@@ -57,7 +57,7 @@ export function runStep({ version, commands }: Step, room: Room): Reply {
 /** Null where there is no key, 1 where it had the version, else what it held. */
 function take(words: Words, room: Room): Reply {
   const key = words.text(0);
-  const entry = room.entry(key);
+  const entry = room.finalEntry(key);
   if (entry === undefined) return null;
   expectCopyable(entry);
   const reply = room.hasVersion(words.text(1)) ? 1 : takenText(entry);

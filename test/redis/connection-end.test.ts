@@ -92,8 +92,10 @@ test("only a mistake of the client is an ERR", () => {
   const textOf = (code) => nodeFailure(new HutchError(code, "Cannot")).text;
   const faults = REST_CODES.filter((code) => PROBLEM_KINDS[code].status >= 500);
   expect(faults.filter((code) => textOf(code) === "ERR Cannot")).toEqual(["not-implemented"]);
-  expect(["rate-limited", "key-too-long"].map(textOf)).toEqual([
+  expect(["rate-limited", "forbidden", "read-only", "key-too-long"].map(textOf)).toEqual([
     "UNAVAILABLE Cannot",
+    "NOPERM Cannot",
+    "NOPERM Cannot",
     "ERR Cannot",
   ]);
 });

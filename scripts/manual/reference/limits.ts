@@ -182,8 +182,8 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["commands and values above 64 KiB", "the memory left under `memory-limit`; an unanswered command counts five times", `${REDIS_ERROR}, or HTTP 503`],
     ["Lua script", `${size(SCRIPT_LENGTH_MAX)} of source and ${lua.DEPTH_MAX} nested calls`, REDIS_ERROR],
     ["scripts that a node caches", `${count(SCRIPTS_MAX)}, within [a share of \`memory-limit\`](caches.md#memory)`, "the oldest is evicted"],
-    ["transaction on the Redis port", `${count(transaction.QUEUED_MAX)} commands and ${size(transaction.QUEUED_BYTES_MAX)}`, "`EXEC` discards it"],
-    ["pipeline or transaction over HTTP", `${count(http.batchOperationsMax)} commands`, BAD_REQUEST],
+    ["transaction", `${count(transaction.QUEUED_MAX)} commands and ${size(transaction.QUEUED_BYTES_MAX)}`, "`EXEC` discards it"],
+    ["pipeline or transaction over HTTP", `a body of ${size(http.batchBytesMax)}, or of the bucket's \`value-bytes-max\` if that is more`, TOO_LARGE],
     ["transactions and HTTP pipelines that gather large replies at once", `one above ${size(gathered.SMALL_BYTES_MAX)}`, "the others wait"],
     ["keys in `WATCH`", String(transaction.WATCHED_MAX), REDIS_ERROR],
     ["keys in the reply to `KEYS`", count(manyKeys.KEYS_MAX), `${REDIS_ERROR}; use \`SCAN\``],
@@ -235,7 +235,7 @@ const WAITING = [
   table(["it waits for", "in use at once", "waiting at once", "longest wait", "metric"], WAITS),
   `A request that cannot wait any longer gets ${OVERLOADED}, and has had no effect. It never begins after the node has seen its client disconnect, or after three quarters of its \`X-Timeout\`. The timeout of an import applies to each record instead. The Redis port does not refuse a waiting command, but stops reading from its connection.`,
   `During a flood, a node delays its refusals, so that clients that retry at once cannot keep it busy. A flood begins after a second in which the node has refused more than ${held.FLOOD_REFUSALS} requests, and more than ${held.FLOOD_RATIO} times as many as it has admitted.`,
-  `A stream that has begun is slowed down instead of refused. Imports and restores share ${sharedSlots.WRITES_MAX} writes in flight, or ${count(sharedSlots.PAGED_WRITES_MAX)} of short exported keys, and a large record waits up to ${duration(bodyRoom.WAIT_MS_MAX)} for memory. Exports take turns, ${READING_EXPORTS_MAX} at a time. A Redis pipeline that has begun runs to its end.`,
+  `A stream that has begun is slowed down instead of refused. Imports and restores share ${sharedSlots.WRITES_MAX} writes in flight, or ${count(sharedSlots.PAGED_WRITES_MAX)} of short exported keys, and a large record waits up to ${duration(bodyRoom.WAIT_MS_MAX)} for memory. Exports take turns, ${READING_EXPORTS_MAX} at a time. A Redis pipeline that has begun runs to its end, unless it came over HTTP and its client has left.`,
   "If the client of a JSON batch disconnects, its writes go on, but none begins later than `request-timeout` after the batch's arrival. Only the response tells whether all were written. An import, a restore, and a batch that has waited for admission begin no further write after a disconnect.",
 ];
 

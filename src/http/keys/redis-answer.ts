@@ -1,7 +1,10 @@
 /** Replies as the clients of Upstash read them. A long response is built in slices, and reserves memory. */
 import { joinBytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { bytesOfText } from "../../redis/byte-text.ts";
+import { operationOf } from "../../redis/connection/client-gate.ts";
+import { redisCodeOf } from "../../redis/connection/node-failure.ts";
 import {
+  CommandError,
   Failure,
   Pairs,
   type Reply,
@@ -14,6 +17,7 @@ import {
 } from "../../redis/reply.ts";
 import { bytesAnswer, typedHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
+import { problemDocument } from "../text/problem.ts";
 
 /** The outcome of one command. */
 export type Settled = { readonly status: number } & (
@@ -23,6 +27,27 @@ export type Settled = { readonly status: number } & (
 const PIECE_CHARACTERS = 64 * 1024;
 /** In pieces, as a whole, and in the response. */
 const ANSWER_COPIES = 3;
+
+/** Runs one command, and counts it as the port does. */
+export async function settled(
+  exchange: Exchange,
+  words: readonly string[],
+  run: () => Promise<Reply>,
+): Promise<Settled> {
+  const name = words[0]!.toUpperCase();
+  const observed = exchange.services.commands.begin(exchange, name, operationOf(name));
+  try {
+    return { status: 200, reply: await run() };
+  } catch (thrown) {
+    observed.fail(thrown);
+    if (thrown instanceof CommandError) return { status: 400, error: thrown.message };
+    const { status, code, detail } = problemDocument(thrown, exchange);
+    exchange.problem = code;
+    return { status, error: `${redisCodeOf(thrown)} ${detail}` };
+  } finally {
+    observed.end();
+  }
+}
 
 /** @param settled a list for a pipeline or a transaction @throws HutchError `overloaded` */
 export async function answerOf(

@@ -11,12 +11,8 @@
 import { HutchError } from "../../base/errors.ts";
 import { BucketCommands } from "../../redis/bucket-commands.ts";
 import { byteText, byteTextOf } from "../../redis/byte-text.ts";
-import { operationOf } from "../../redis/connection/client-gate.ts";
-import { CommandQueue, mistakeIn } from "../../redis/connection/command-queue.ts";
-import { isReading } from "../../redis/commands/command-table.ts";
-import { CrossSlot } from "../../redis/cross-slot.ts";
-import { GatheredReplies } from "../../redis/connection/gathered-replies.ts";
-import { CommandError, type Reply, ReplyRoom, textBytesOf } from "../../redis/reply.ts";
+import { CommandQueue } from "../../redis/connection/command-queue.ts";
+import { CommandError } from "../../redis/reply.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { timeoutOf } from "../exchange/headers.ts";
 import { bucketOf } from "../exchange/key-path.ts";
@@ -24,17 +20,15 @@ import { requireUnnarrowed } from "../exchange/ignored.ts";
 import type { Route, Target } from "../exchange/route.ts";
 import { JSON_PROBLEMS, KEY_PROBLEMS } from "../exchange/route-rows.ts";
 import { JSON_COPIES } from "../request/body-room.ts";
-import { problemDocument } from "../text/problem.ts";
 import type { Grant } from "../tokens/grant.ts";
 import { TokenCaller } from "../tokens/command-caller.ts";
 import { parseJsonSteps, textOfJson } from "../text/json-text.ts";
 import { percentDecode } from "../text/percent.ts";
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
-import { type Outcome, Transaction } from "../../redis/connection/transaction.ts";
 import type { SubscriptionKind } from "../../redis/pubsub/channels.ts";
-import { type Settled, answerOf } from "./redis-answer.ts";
+import { answerOf, settled } from "./redis-answer.ts";
+import { runPipeline, runTransaction } from "./redis-pipeline.ts";
 import { subscribeAnswer } from "./redis-subscribe.ts";
-import { asOperations } from "../exchange/admitted-request.ts";
 import { addCost } from "../exchange/request-cost.ts";
 
 const PREFIX = "/redis/";
@@ -116,7 +110,10 @@ async function runPath(exchange: Exchange): Promise<Response> {
   const isPost = exchange.request.method === "POST";
   const name = path[0]!.toLowerCase();
   if (isPost && path.length === 1 && MANY.includes(name))
-    return withBody(exchange, (body) => runMany(exchange, body, name === TRANSACTION));
+    return withBody(exchange, (body) => {
+      const run = name === TRANSACTION ? runTransaction : runPipeline;
+      return run(exchange, queueOf(exchange), commandsOf(body));
+    });
   const kind = SUBSCRIPTIONS.get(name);
   if (kind !== undefined && path.length > 1) return subscribe(exchange, kind, path.slice(1));
   const { bodies, kv, room } = exchange.services;
@@ -147,77 +144,6 @@ function subscribe(
     if (!(thrown instanceof CommandError)) throw thrown;
     return answerOf(exchange, { status: 400, error: thrown.message });
   }
-}
-
-async function runMany(
-  exchange: Exchange,
-  commands: unknown,
-  isTransaction: boolean,
-): Promise<Response> {
-  const { batchOperationsMax } = exchange.services.limits;
-  if (!Array.isArray(commands) || commands.length > batchOperationsMax)
-    throw new HutchError(
-      "bad-request",
-      `Cannot run the pipeline: want a list of commands, ${batchOperationsMax} at most`,
-    );
-  const queue = queueOf(exchange);
-  const given = commands.map(wordsOf);
-  const mistake = isTransaction ? mistakeIn(given) : undefined;
-  if (mistake !== undefined) {
-    const error = `EXECABORT Transaction discarded because of previous errors: ${mistake}`;
-    return answerOf(exchange, { status: 400, error });
-  }
-  const gathered = new GatheredReplies(exchange.services.clock, exchange);
-  let replies: Promise<readonly Outcome[]> | undefined;
-  try {
-    if (isTransaction) replies = runTransaction(exchange, queue, given, gathered);
-  } catch (thrown) {
-    if (!(thrown instanceof CrossSlot)) throw thrown;
-    return answerOf(exchange, { status: 400, error: thrown.message });
-  }
-  const room = new ReplyRoom();
-  // A read cannot be repeated once a later command may have changed its key.
-  const lastWriteAt = given.findLastIndex(([name]) => !isReading(name!.toUpperCase()));
-  const running = given.map((words, at) =>
-    settled(exchange, words, async () => {
-      if (replies !== undefined) return replyOf((await replies)[at]!);
-      chargeCommand(exchange, at);
-      const run = (): Promise<Reply> => queue.run(words);
-      return room.take(await (at > lastWriteAt ? gathered.read(run, textBytesOf) : run()));
-    }),
-  );
-  try {
-    const all = await asOperations(exchange, given.length, () => Promise.all(running));
-    return await answerOf(exchange, all);
-  } finally {
-    gathered.release();
-  }
-}
-
-/** The request has paid for its first command. @throws HutchError `rate-limited` */
-function chargeCommand({ grant, services }: Exchange, index: number): void {
-  if (index > 0 && grant !== undefined) services.access?.charge(grant);
-}
-
-/** @throws CrossSlot, HutchError `forbidden`, `rate-limited`, before anything has run */
-function runTransaction(
-  exchange: Exchange,
-  queue: CommandQueue,
-  commands: readonly string[][],
-  gathered: GatheredReplies,
-): Promise<readonly Outcome[]> {
-  const transaction = new Transaction(gathered);
-  for (const [at, words] of commands.entries()) {
-    chargeCommand(exchange, at);
-    transaction.add(queue, words);
-  }
-  transaction.expectAtomic(false);
-  return transaction.run().then((outcomes) => outcomes!); // nothing is watched
-}
-
-function replyOf(outcome: Outcome): Reply {
-  if (outcome.status === "rejected") throw outcome.reason;
-  return outcome.value;
 }
 
 /** Only a command knows whether it writes, so the checks for a request that writes are made here. */
@@ -288,6 +214,11 @@ function withBody(
   return room.within(exchange, bytesMax, task, JSON_COPIES);
 }
 
+function commandsOf(body: unknown): string[][] {
+  if (Array.isArray(body)) return body.map(wordsOf);
+  throw new HutchError("bad-request", "Cannot run the pipeline: want a list of commands");
+}
+
 function wordsOf(command: unknown): string[] {
   if (!Array.isArray(command) || command.length === 0)
     throw new HutchError(
@@ -312,25 +243,4 @@ function queryWords({ query }: Exchange): string[] {
     const value = query.bytes(name);
     return value?.length ? [byteTextOf(name), byteText(value)] : [byteTextOf(name)];
   });
-}
-
-/** Runs one command, and counts it as the port does. */
-async function settled(
-  exchange: Exchange,
-  words: readonly string[],
-  run: () => Promise<Reply>,
-): Promise<Settled> {
-  const name = words[0]!.toUpperCase();
-  const observed = exchange.services.commands.begin(exchange, name, operationOf(name));
-  try {
-    return { status: 200, reply: await run() };
-  } catch (thrown) {
-    observed.fail(thrown);
-    if (thrown instanceof CommandError) return { status: 400, error: thrown.message };
-    const { status, code, detail } = problemDocument(thrown, exchange);
-    exchange.problem = code;
-    return { status, error: `ERR ${detail}` };
-  } finally {
-    observed.end();
-  }
 }

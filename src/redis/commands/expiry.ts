@@ -46,7 +46,7 @@ function expire(name: string, unit: ExpiryUnit): Command {
     if (entry === undefined) return 0;
     if (!conditions.every((holds) => holds(atMs, entry.expiresAtMs || Infinity))) return 0;
     if (atMs <= room.nowMs) room.remove(key);
-    else room.store(key, { ...entry, expiresAtMs: atMs });
+    else room.expire(key, entry, atMs);
     return 1;
   });
 }
@@ -99,8 +99,8 @@ export const EXPIRY_COMMANDS: readonly Command[] = [
   left("PEXPIRETIME", (expiresAtMs) => expiresAtMs),
   writes("PERSIST", 1, 1, (room, words) => {
     const entry = room.entry(words.text(0));
-    if (entry === undefined || entry.expiresAtMs === 0) return 0;
-    room.store(words.text(0), { ...entry, expiresAtMs: 0 });
+    if (entry === undefined || (entry.expiresAtMs === 0 && !entry.takesDefaultTtl)) return 0;
+    room.expire(words.text(0), entry, 0);
     return 1;
   }),
 ];

@@ -44,7 +44,10 @@ function set(room: Room, words: Words): Reply {
   if (only !== "" && (only === "XX") === (before === undefined)) return old;
   const value = { kind: "string", text: words.text(1) } as const;
   if (expiresAtMs !== undefined || before === undefined) room.put(key, value, expiresAtMs ?? 0);
-  else room.store(key, { value, expiresAtMs: before.expiresAtMs });
+  else {
+    const { expiresAtMs, takesDefaultTtl } = before;
+    room.store(key, { value, expiresAtMs, takesDefaultTtl });
+  }
   return isGetting ? old : OK;
 }
 
@@ -64,7 +67,7 @@ function getWithExpiry(room: Room, words: Words): Reply {
   const text = textOf(room, key);
   if (text === undefined || words.length === 1) return text ?? null;
   const expiresAtMs = isForever ? 0 : readExpiryOption(words, 1, "getex", room.nowMs);
-  room.store(key, { ...room.entry(key)!, expiresAtMs });
+  room.expire(key, room.entry(key)!, expiresAtMs);
   return text;
 }
 

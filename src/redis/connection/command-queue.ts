@@ -68,6 +68,10 @@ export class CommandQueue {
     return maySplit(this.#bucket);
   }
 
+  get hasDefaultTtl(): boolean {
+    return this.#bucket.world.store.buckets.properties(this.bucket).ttl > 0;
+  }
+
   get readWindow(): number {
     return this.#bucket.readWindow;
   }

@@ -167,6 +167,6 @@ function isForbidden(thrown: unknown): boolean {
 
 function refuseWithoutDatabase(): never {
   throw new CommandError(
-    "ERR Cannot use a database: the last SELECT was refused; select a valid database first",
+    "NOPERM Cannot use a database: the last SELECT was refused; select a valid database first",
   );
 }

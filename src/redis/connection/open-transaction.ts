@@ -17,6 +17,16 @@ const QUEUED = new Status("QUEUED");
 
 export type Queued = readonly string[];
 
+export function queuedBytesOf(words: Queued): number {
+  return words.reduce((sum, word) => sum + word.length + WORD_BYTES, 0);
+}
+
+/** `undefined` if a transaction may have that size. */
+export function sizeRefusal(commandCount: number, bytes: number): string | undefined {
+  if (commandCount <= QUEUED_MAX && bytes <= QUEUED_BYTES_MAX) return undefined;
+  return `ERR Cannot queue more than ${QUEUED_MAX} commands or ${QUEUED_BYTES_MAX} bytes in a transaction`;
+}
+
 /** The interface that `EXEC` needs from its connection. */
 export interface TransactionHost {
   readonly gathered: GatheredReplies;
@@ -94,11 +104,8 @@ export class OpenTransaction {
 
   /** @param mistake why the command can never run */
   add(words: Queued, mistake: string | undefined): Reply {
-    this.#bytes += words.reduce((sum, word) => sum + word.length + WORD_BYTES, 0);
-    const isFull = this.#queued!.length >= QUEUED_MAX || this.#bytes > QUEUED_BYTES_MAX;
-    const refusal = isFull
-      ? `ERR Cannot queue more than ${QUEUED_MAX} commands or ${QUEUED_BYTES_MAX} bytes in a transaction`
-      : mistake;
+    this.#bytes += queuedBytesOf(words);
+    const refusal = sizeRefusal(this.#queued!.length + 1, this.#bytes) ?? mistake;
     this.#isSpoilt ||= refusal !== undefined;
     if (this.#isSpoilt) this.#queued = [];
     else this.#queued!.push(words);

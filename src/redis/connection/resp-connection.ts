@@ -74,6 +74,8 @@ const ANSWER_BYTES = 256 * 1024;
 const PIECE_BYTES = 256 * 1024;
 /** The commands of one connection in each of its turns at an overloaded node. */
 const TURN_COMMANDS = 8;
+/** The same, once it has written a key that may get its bucket's TTL. */
+const TURN_COMMANDS_WITH_TTL = 32;
 /** More do not fit into a value, unless the bucket takes longer ones. */
 export const WORDS_MAX = 256 * 1024;
 /** The limits for a client that has not authenticated yet. */
@@ -150,6 +152,11 @@ export class RespConnection implements SocketClient {
   #isWaiting = false;
   /** An expensive command that waits for its turn. */
   #heldBack: readonly string[] | undefined = undefined;
+  /**
+   * The keys that this turn has written in a bucket with a TTL. Their further commands do not wait for admission, so
+   * that they are in the same write, where that TTL counts as no expiry.
+   */
+  readonly #justWritten = new Set<string | undefined>();
   readonly #onTurn = (): void => this.#advance(TURN_COMMANDS);
   /** The slots that `#answers` occupy. */
   #places = 0;
@@ -287,7 +294,8 @@ export class RespConnection implements SocketClient {
         !this.#isEnding && this.#places < this.#placesMax && !this.#outlet.isFull;
         count++
       ) {
-        if (count >= admitted && !this.#gate.isOpen && !this.#hasInputEnded)
+        const countMax = this.#justWritten.size > 0 ? TURN_COMMANDS_WITH_TTL : admitted;
+        if (count >= countMax && !this.#gate.isOpen && !this.#hasInputEnded)
           return this.#waitForTurn();
         const words = this.#heldBack ?? this.#reader.next();
         if (words === undefined) return false;
@@ -303,6 +311,8 @@ export class RespConnection implements SocketClient {
       observed.end();
       this.#answers.push({ reply, version: this.#version, places: 0, commandBytes: 0 });
       this.#isEnding = true;
+    } finally {
+      if (this.#justWritten.size > 0) this.#justWritten.clear();
     }
     return !this.#isEnding;
   }
@@ -334,12 +344,15 @@ export class RespConnection implements SocketClient {
     const mayWait =
       (operation !== undefined || LISTING_COMMANDS.has(name)) &&
       bytes < HELD_BACK_BYTES_MAX &&
-      !this.#hasInputEnded;
+      !this.#hasInputEnded &&
+      !this.#justWritten.has(words[1]);
     if (
       mayWait &&
       !this.#gate.mayBegin(this.#databases.selected.bucket, name, this.#onTurn, this.#signal)
     )
       return false;
+    if (command?.isWrite === true && !isQueued && this.#databases.selected.hasDefaultTtl)
+      this.#justWritten.add(words[1]);
     const commandBytes = isQueued ? 0 : bytes + this.#transaction.heldBytes;
     const observed = this.#gate.observe(name, operation);
     const gathered =

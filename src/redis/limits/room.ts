@@ -30,6 +30,11 @@ export interface Entry {
   readonly value: Value;
   /** Unix milliseconds; 0 for never. */
   readonly expiresAtMs: number;
+  /**
+   * This call has written the value without an expiry. It gets the bucket's TTL only when it is stored, so that later
+   * commands of the call, such as `EXPIRE key 60 NX`, find none.
+   */
+  readonly takesDefaultTtl?: boolean | undefined;
   /** Set for a value that was stored before. A command that replaces the value leaves both out. */
   readonly contentType?: string | undefined;
   readonly traits?: Traits | undefined;
@@ -168,8 +173,8 @@ export class Room {
   put(key: string, value: Value, expiresAtMs?: number): void {
     const before = expiresAtMs === undefined ? this.#entries.get(key) : undefined;
     if (before === undefined) {
-      const { nowMs, ttlMs } = this.#setting;
-      return this.store(key, { value, expiresAtMs: expiresAtMs || (ttlMs && nowMs + ttlMs) });
+      const takesDefaultTtl = !expiresAtMs && this.#setting.ttlMs > 0;
+      return this.store(key, { value, expiresAtMs: expiresAtMs ?? 0, takesDefaultTtl });
     }
     const encoding = before.traits?.contentEncoding ?? "";
     if (encoding !== "")
@@ -179,7 +184,19 @@ export class Room {
     this.store(key, { ...before, value });
   }
 
-  /** Stores the entry as it is: the bucket's default TTL does not apply. */
+  /** @param expiresAtMs 0 for never, whatever the bucket's TTL is */
+  expire(key: string, entry: Entry, expiresAtMs: number): void {
+    this.store(key, { ...entry, expiresAtMs, takesDefaultTtl: false });
+  }
+
+  /** The entry with the expiry that it is stored with, when the call has ended. */
+  finalEntry(key: string): Entry | undefined {
+    const entry = this.entry(key);
+    if (entry?.takesDefaultTtl !== true) return entry;
+    return { ...entry, expiresAtMs: this.nowMs + this.#setting.ttlMs, takesDefaultTtl: false };
+  }
+
+  /** Stores the entry as it is. */
   store(key: string, entry: Entry): void {
     this.#expectWritable(key);
     const isOver = entry.expiresAtMs !== 0 && entry.expiresAtMs <= this.nowMs;
