@@ -107,7 +107,7 @@ const GROUPS: readonly Group[] = [
   },
   {
     title: "Cluster",
-    pattern: /^\/v1\/(cluster|links)/,
+    pattern: /^\/v1\/(cluster|links|token)/,
     isList: true,
     intro:
       "A long-running change responds with HTTP 202, and `Location` names its job. A partition counts as `syncing` while a replica is down, although it still serves.",

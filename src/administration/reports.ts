@@ -179,6 +179,8 @@ export interface RingPartition {
   readonly partition: number;
   readonly owners: readonly string[];
   readonly state: string;
+  /** The owners that a layout change has added, and that reads do not use yet. Absent if there are none. */
+  readonly receiving?: readonly string[];
 }
 
 /** A long-running maintenance job that an operator starts on one node. */

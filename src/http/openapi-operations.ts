@@ -177,6 +177,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   "GET /v1/admin/history": json("getHistory", "History"),
   "GET /v1/admin/live": ok("streamLiveSamples", EVENTS),
 
+  "GET /v1/token": json("getToken", "TokenHolder"),
   "GET /healthz": json("getHealth", "Health"),
   "GET /readyz": json("getReadiness", "Readiness"),
   "GET /metrics": ok("getMetrics", {

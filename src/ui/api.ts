@@ -1,62 +1,50 @@
-/**
- * The dashboard's client for the nodes. The token is kept in memory only: it is gone with the page,
- * and no other page can send it (a cookie would be sent by any). A 401 asks the user for a token
- * (`onTokenWanted`) and tries again with it.
- */
+/** The dashboard's client for the nodes. It sends the session's token, and an HTTP 401 ends the session. */
 import { Client } from "../client/client.ts";
 import { RequestError } from "../client/values/errors.ts";
-
-let token = "";
-/** Prompts the user; `undefined` if they decline. */
-let askForToken: (reason: string) => Promise<string | undefined> = async () => undefined;
-let asking: Promise<boolean> | undefined;
-/** A user who has declined is prompted again only on request. */
-let hasDeclined = false;
-
-export function onTokenWanted(ask: (reason: string) => Promise<string | undefined>): void {
-  askForToken = ask;
-}
-
-/** Whether the cluster requires a token: one was given, or the prompt was declined. */
-export const wantsToken = (): boolean => token !== "" || hasDeclined;
-
-/** Prompts for a token to replace the current one. */
-export function signIn(): Promise<boolean> {
-  hasDeclined = false;
-  return gotToken("The new token replaces the current one.");
-}
-
-export function mayAskAgain(): void {
-  hasDeclined = false;
-}
-
-/** All requests in flight wait for the same prompt. */
-function gotToken(reason: string): Promise<boolean> {
-  if (hasDeclined) return Promise.resolve(false);
-  asking ??= askForToken(reason)
-    .then((given) => {
-      token = given ?? token;
-      hasDeclined = given === undefined;
-      return given !== undefined;
-    })
-    .finally(() => (asking = undefined));
-  return asking;
-}
+import type { TokenHolder } from "../http/api/live-api.ts";
+import { session } from "./session/session.ts";
 
 /** Bypasses the browser's cache, which may hold a response of an older node. */
-async function send(path: string, init: RequestInit): Promise<Response> {
-  const sent = token;
+function sendWith(token: string, path: string, init: RequestInit): Promise<Response> {
   const headers = new Headers(init.headers);
   if (token !== "") headers.set("Authorization", `Bearer ${token}`);
-  const response = await fetch(path, { ...init, headers, credentials: "omit", cache: "no-store" });
-  if (response.status !== 401) return response;
-  const reason =
-    sent === "" ? "This cluster requires a token." : "The node does not know that token.";
-  return sent !== token || (await gotToken(reason)) ? send(path, init) : response;
+  return fetch(path, { ...init, headers, credentials: "omit", cache: "no-store" });
+}
+
+async function send(path: string, init: RequestInit): Promise<Response> {
+  const { token } = session;
+  const response = await sendWith(token, path, init);
+  if (response.status === 401) session.refused(token);
+  return response;
 }
 
 /** The client for the node that served the page. */
 export const client = new Client({ urls: [""], send });
+
+/**
+ * Asks the node whose token this is. Behind a load balancer, a node of an earlier release may
+ * respond, which does not tell.
+ *
+ * @throws Error if the dashboard cannot use the token
+ */
+export async function holderOf(token: string): Promise<TokenHolder | undefined> {
+  if (!/^[!-~]+$/.test(token))
+    throw new Error(
+      "That is not a token: it has a space, a curly quote or another character that no token has.",
+    );
+  const asker = new Client({ urls: [""], send: (path, init) => sendWith(token, path, init) });
+  try {
+    // The route's own type.
+    return (await asker.json("/v1/token")) as TokenHolder;
+  } catch (thrown) {
+    const status = isProblem(thrown) ? thrown.status : 0;
+    if (status === 404) return undefined;
+    if (status === 401) throw new Error("The node does not know that token, or it has expired.");
+    if (status === 403)
+      throw new Error('That token lacks the role "read", which the dashboard needs.');
+    throw thrown;
+  }
+}
 
 /** The routes' own types; the node that serves the page serves them. */
 export const getJson = <T>(path: string, signal?: AbortSignal): Promise<T> =>

@@ -222,7 +222,14 @@ test("the responses about a node", async () => {
   await call(204, "DELETE /v1/admin/snapshots/s");
   await call(204, "POST /v1/admin/backups/export");
   await listen("/v1/admin/live", "event: sample");
-  for (const path of ["/", "/healthz", "/readyz?verbose", "/metrics", "/v1/openapi.json"])
+  for (const path of [
+    "/",
+    "/healthz",
+    "/readyz?verbose",
+    "/metrics",
+    "/v1/token",
+    "/v1/openapi.json",
+  ])
     await get(path);
   await get("/metrics", { accept: "application/openmetrics-text" });
   await get("/", { accept: "text/html" }, 302);

@@ -82,10 +82,11 @@ async function useDashboard(url: string) {
   try {
     const key = new KeyOfBucket("ui", keyOfText("a"));
     await key.put({ bytes: Uint8Array.of(1), ttl: "1h", metadata: { a: "b" } }, "ALL");
-    const { context } = await key.read("ALL", AbortSignal.timeout(20_000));
+    const reading = await key.read("ALL", AbortSignal.timeout(20_000));
+    await dashboard.patch("ui", "n", '{"increment":1}');
     await new KeyOfBucket("ui", keyOfText("n")).patch('{"increment":1}', "ALL");
     await dashboard.list("ui", { prefix: "a", delimiter: "/", limit: 10 });
-    await key.delete(context, "ALL");
+    await key.delete(key.conditionOn(reading), "ALL");
   } finally {
     globalThis.fetch = fetch;
   }

@@ -1,6 +1,6 @@
 /** The look for conflicts: what it finds, where it stops, and that it goes on from there. */
 import { afterEach, expect, test } from "bun:test";
-import { type Looked, coverageOf, look } from "../../src/ui/conflicts/look.ts";
+import { type Looked, coverageOf, isComplete, look } from "../../src/ui/conflicts/look.ts";
 
 const realFetch = globalThis.fetch;
 afterEach(() => {
@@ -105,4 +105,13 @@ test("what could not be read counts neither as looked at nor as absent", async (
   );
   serve({ empty: { count: 0 } });
   expect(coverageOf(await look(undefined, signal))).toBe("The store has no keys.");
+});
+
+test("only a scan that has seen every key is complete, and one bucket can be scanned alone", async () => {
+  serve({ large: { count: 12_000, conflictEvery: 1 }, small: { count: 3, conflictEvery: 2 } });
+  const first = await look(undefined, signal);
+  expect([first.conflicts, isComplete(first)]).toEqual([[], false]);
+  const alone = await look(undefined, signal, "small");
+  expect([alone.conflicts.length, isComplete(alone)]).toEqual([1, true]);
+  expect(coverageOf(alone)).toBe("All keys were scanned: 3 keys in bucket small.");
 });

@@ -5,7 +5,8 @@ import { utf8 } from "../../src/base/bytes.ts";
 import { base64KeyOf, bucketOf, textKeyOf } from "../../src/http/exchange/key-path.ts";
 import { percentEncode } from "../support/models/percent-encode.ts";
 import { placeOf } from "../../src/ui/shell/place.ts";
-import { mergedDraft, valueOfDraft } from "../../src/ui/keys/draft.ts";
+import { decodeValue } from "../../src/redis/values/typed-value.ts";
+import { NEW_DRAFT, mergedDraft, valueOfDraft } from "../../src/ui/keys/draft.ts";
 import { EMPTY_PAGES_MAX, filledPage } from "../../src/ui/keys/filled-page.ts";
 import { KeyOfBucket, type Sibling } from "../../src/ui/keys/key-client.ts";
 import { hashOf, keysPlaceOf } from "../../src/ui/keys/keys-place.ts";
@@ -66,6 +67,13 @@ describe("keys in addresses", () => {
   test("a label is one line without anything unseen", () => {
     expect(labelOf(keyOfText("a\nb\u202ec\u200bd"))).toBe("a\\nb\\u202ec\\u200bd");
     expect(labelOf(keyOfBytes(Uint8Array.of(0xff, 0x61, 0)))).toBe("\\xffa\\x00");
+  });
+
+  test("keys that differ in their spaces have different labels", () => {
+    const labels = ["a b", "a  b", " a", "a ", "a\u00a0b", "a␣b"].map((text) =>
+      labelOf(keyOfText(text)),
+    );
+    expect(labels).toEqual(["a b", "a␣␣b", "␣a", "a␣", "a\\u00a0b", "a\\u2423b"]);
   });
 });
 
@@ -229,6 +237,49 @@ describe("values that are merged", () => {
         () => false,
       ),
     ).toBe(isSaved);
+  });
+
+  test.each([
+    ["hash", '{"name":"Ann","age":31}', 'the field "age" is 31, want a string'],
+    ["hash", '["a"]', "want a JSON object"],
+    ["hash", "{}", "it is empty"],
+    ["list", '["a",null]', "the item at index 1 is null"],
+    ["set", '["a",["b"]]', 'the member at index 1 is ["b"]'],
+    ["set", '"a"', "want a JSON array"],
+    ["zset", '{"ann":"high"}', 'the member "ann" is "high", want a number'],
+  ])("a Redis %s is not saved as %s", async (kind, text, words) => {
+    const draft = mergedDraft([sibling(text, `application/vnd.hutch.${kind}+json`)]);
+    await expect(valueOfDraft({ ...draft, text }, "")).rejects.toThrow(words);
+  });
+
+  test("the editor saves exactly the members that Redis commands can read", async () => {
+    const members = [
+      '"a"',
+      '""',
+      "1.5",
+      '"1e3"',
+      '".5"',
+      '"-inf"',
+      '"Infinity"',
+      '"nan"',
+      '" 1"',
+      '"0x1"',
+      "true",
+      "null",
+      "{}",
+    ];
+    for (const kind of ["hash", "list", "set", "zset"])
+      for (const member of members) {
+        const text = kind === "list" || kind === "set" ? `[${member}]` : `{"m":${member}}`;
+        const contentType = `application/vnd.hutch.${kind}+json`;
+        const saved = valueOfDraft({ ...NEW_DRAFT, contentType, text }, "");
+        const isSaved = await saved.then(
+          () => true,
+          () => false,
+        );
+        const isReadable = decodeValue({ bytes: utf8(text), contentType }).kind === kind;
+        expect([kind, text, isSaved]).toEqual([kind, text, isReadable]);
+      }
   });
 });
 

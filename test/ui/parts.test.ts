@@ -75,7 +75,7 @@ test("how many nodes there should be is one sentence", () => {
 });
 
 describe("the health of a cluster in a sentence", () => {
-  const of = (...states: readonly State[]) => healthOf(sampleOf(states));
+  const of = (...states: readonly State[]) => healthOf(sampleOf(states), [], [], []);
 
   test("is good when all are up and nothing waits", () => {
     expect(of("up", "up", "up")).toMatchObject({ level: "good", title: "All 3 nodes are healthy" });
@@ -129,6 +129,43 @@ describe("the health of a cluster in a sentence", () => {
     const two = of("up", "down", "down");
     expect(two).toMatchObject({ level: "bad", title: "n2 and n3 are down" });
     expect(two.detail).toContain("2 of their 3 replicas");
+  });
+
+  test.each([
+    [{ n: 1 }, "bad", "Reads or writes can fail in the bucket b."],
+    [{ n: 2, strict: true }, "bad", "Reads or writes can fail in the bucket b."],
+    [{ n: 2, strong: true }, "bad", "Reads or writes can fail in the bucket b."],
+    [{ consistency: "ALL" }, "bad", "Reads or writes can fail in the bucket b."],
+    [{ consistency: "r=1, w=3, pw=3" }, "bad", "Reads or writes can fail in the bucket b."],
+    [{ n: 2 }, "bad", "Reads or writes can fail in the bucket b."],
+    [
+      { n: 2, consistency: "LOCAL_ONE" },
+      "warn",
+      "Conditional writes and Redis commands can fail in the bucket b.",
+    ],
+    [
+      { cache: { bytesMax: 1, policy: "lru" } },
+      "warn",
+      "Cached keys can be missing in the bucket b.",
+    ],
+    [{ strict: true }, "warn", "Every key still has a quorum"],
+    [{ strong: true }, "warn", "Every key still has a quorum"],
+  ])("one of four down, and a bucket with %j", (properties, level, words) => {
+    const healthWith = (state: State) =>
+      healthOf(
+        sampleOf(["up", "up", "up", state]),
+        [],
+        [],
+        [{ name: "a" }, { name: "b", ...properties }],
+      );
+    expect(healthWith("down")).toMatchObject({ level, detail: expect.stringContaining(words) });
+    for (const state of ["suspect", "syncing"] as const)
+      expect(healthWith(state).detail).toContain(words);
+  });
+
+  test("nothing is claimed about buckets that are not known", () => {
+    const { detail } = healthOf(sampleOf(["up", "up", "down"]));
+    expect(detail).toBe("The effect on each bucket is not known yet.");
   });
 
   test("a node alone with another that is down has lost the quorum of two", () => {

@@ -188,6 +188,11 @@ export const clusterRoutes: readonly Route[] = [
     query: SCALE_QUERY,
   },
   ...transferRoutes,
+  openView(
+    "/v1/token",
+    "Show the name, roles and scopes of the request's own token",
+    ({ grant }) => grant?.holder ?? {},
+  ),
 ];
 
 /** A view for every token: it either shows no user data, or checks the token's scopes itself. */

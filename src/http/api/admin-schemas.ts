@@ -113,7 +113,14 @@ export const ADMIN_SCHEMAS = {
   Ring: objectOf<RingSummary>({
     layoutVersion: INTEGER,
     q: INTEGER,
-    partitions: list(objectOf<RingPartition>({ partition: INTEGER, owners: TEXTS, state: TEXT })),
+    partitions: list(
+      objectOf<RingPartition>({
+        partition: INTEGER,
+        owners: TEXTS,
+        state: TEXT,
+        receiving: optional(TEXTS),
+      }),
+    ),
   }),
   CompactRing: objectOf<CompactRing>({
     layoutVersion: INTEGER,
@@ -298,6 +305,11 @@ export const ADMIN_SCHEMAS = {
     lostRanges: INTEGER,
     state: optional(word("sound", "healing", "waiting", "lost")),
     jobs: JOBS,
+  }),
+  TokenHolder: object({
+    id: optional(TEXT),
+    roles: optional(TEXTS),
+    scopes: optional(list(object({ bucket: TEXT, prefix: TEXT }))),
   }),
   History: object({ samples: list(named("PastSample")) }),
   PastSample: objectOf<PastSample>({

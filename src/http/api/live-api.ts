@@ -96,3 +96,11 @@ export interface HotKey {
   readonly error: number;
   readonly writes: number;
 }
+
+/** The response of `GET /v1/token`. It is empty if the node has no tokens. */
+export interface TokenHolder {
+  readonly id?: string;
+  readonly roles?: readonly string[];
+  /** Absent if the token is valid for every bucket. */
+  readonly scopes?: readonly { readonly bucket: string; readonly prefix: string }[];
+}

@@ -2,6 +2,7 @@
 import { startsWith, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { parseInstant } from "../../base/text/dates.ts";
+import type { TokenHolder } from "../api/live-api.ts";
 import type { TokenEntry, TokenRole } from "./token-file.ts";
 
 const BITS: Readonly<Record<TokenRole, number>> = {
@@ -29,6 +30,8 @@ interface Scope {
 
 export class Grant {
   readonly id: string;
+  /** What the holder of the token may learn about it. */
+  readonly holder: TokenHolder;
   readonly isScoped: boolean;
   /** 0 for never. */
   readonly expiresAtMs: number;
@@ -42,6 +45,8 @@ export class Grant {
     this.#roles = roles.reduce((bits, role) => bits | BITS[role], 0);
     this.#scopes = scopes.map(({ bucket, prefix = "" }) => ({ bucket, prefix: utf8(prefix) }));
     this.isScoped = scopes.length > 0;
+    const places = scopes.map(({ bucket, prefix = "" }) => ({ bucket, prefix }));
+    this.holder = { id, roles, ...(this.isScoped && { scopes: places }) };
     // The schema of the file has read the instant once.
     this.expiresAtMs = expiresAt === undefined ? 0 : parseInstant(expiresAt)!;
     this.meter = requestsPerSecond === undefined ? undefined : new Meter(requestsPerSecond);

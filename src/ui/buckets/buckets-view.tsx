@@ -86,10 +86,7 @@ function BucketList({ buckets }: { readonly buckets: readonly BucketFacts[] }) {
   const pageCount = Math.max(1, Math.ceil(selected.length / PAGE_BUCKETS));
   const page = Math.min(chosenPage, pageCount);
   const rows = selected.slice((page - 1) * PAGE_BUCKETS, page * PAGE_BUCKETS);
-  const turnTo = (number: number) => (): void => {
-    setPage(number);
-    window.scrollTo(0, 0);
-  };
+  const turnTo = (number: number) => (): void => setPage(number);
   return (
     <section class="card stack">
       <div class="bucket-search" role="search">

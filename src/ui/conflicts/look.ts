@@ -4,7 +4,8 @@
  * and the next one continues there.
  */
 import type { ListAnswer } from "../../client/client.ts";
-import { client, isProblem } from "../api.ts";
+import { client, getJson, isProblem } from "../api.ts";
+import type { BucketFacts } from "../buckets/bucket-facts.ts";
 import { bucketsThere } from "../keys/key-client.ts";
 import { type StoredKey, keyOfJson } from "../keys/stored-key.ts";
 import { counted } from "../parts/format.ts";
@@ -20,6 +21,10 @@ export interface Looked {
   readonly conflicts: readonly Conflict[];
   readonly keyCount: number;
   readonly buckets: readonly string[];
+  /** The one bucket that was chosen; "" for all. */
+  readonly only: string;
+  /** Whether there may be more buckets, which the token hides or an absent node has. */
+  readonly lacksBuckets: boolean;
   /** Buckets whose keys are not all included here. */
   readonly unread: readonly string[];
   /** Where the next scan begins; `undefined` at the end of the last bucket. */
@@ -41,13 +46,30 @@ const PAGE_KEYS_MAX = 1000;
 /** Shows how large the values of a bucket are. */
 const FIRST_PAGE_KEYS = 32;
 
-const NOTHING: Looked = { conflicts: [], keyCount: 0, buckets: [], unread: [], next: undefined };
+const NOTHING: Looked = {
+  conflicts: [],
+  keyCount: 0,
+  buckets: [],
+  only: "",
+  lacksBuckets: false,
+  unread: [],
+  next: undefined,
+};
 
-/** Runs one scan, and adds its results to those of the scans `before` it. */
-export async function look(before: Looked | undefined, signal: AbortSignal): Promise<Looked> {
-  const listed = (await bucketsThere(signal)).filter(({ cache = null }) => cache === null);
-  const buckets = listed.map(({ name }) => name).toSorted();
-  let looked: Looked = { ...(before ?? NOTHING), buckets };
+/**
+ * Runs one scan, and adds its results to those of the scans `before` it.
+ *
+ * @param only the one bucket to scan; "" for all
+ */
+export async function look(
+  before: Looked | undefined,
+  signal: AbortSignal,
+  only = "",
+): Promise<Looked> {
+  const { buckets, isAll } =
+    only === "" ? await bucketsToScan(signal) : { buckets: [only], isAll: true };
+  const lacksBuckets = !isAll || before?.lacksBuckets === true;
+  let looked: Looked = { ...(before ?? NOTHING), buckets, only, lacksBuckets };
   let next = before?.next ?? startAfter(buckets, "");
   let bytesLeft = LOOK_BYTES_MAX;
   let limit = FIRST_PAGE_KEYS;
@@ -67,6 +89,32 @@ export async function look(before: Looked | undefined, signal: AbortSignal): Pro
     if (looked.conflicts.length >= CONFLICTS_MAX) break;
   }
   return { ...looked, next };
+}
+
+/** A node's own list lacks a bucket without properties of which it stores no key, so all nodes are asked first. */
+async function bucketsToScan(signal: AbortSignal): Promise<{ buckets: string[]; isAll: boolean }> {
+  const path = "/v1/buckets?complete=1";
+  const { buckets, complete } = await getJson<{
+    buckets: readonly BucketFacts[];
+    complete?: boolean;
+  }>(path, signal).catch(async (thrown: unknown) => {
+    if (!isProblem(thrown) || thrown.status < 500) throw thrown;
+    return { buckets: await bucketsThere(signal), complete: false };
+  });
+  return { buckets: scannable(buckets), isAll: complete !== false };
+}
+
+/** A cache has no list and no conflicts. */
+export function scannable(buckets: readonly BucketFacts[]): string[] {
+  return buckets
+    .filter(({ cache }) => !cache)
+    .map(({ name }) => name)
+    .toSorted();
+}
+
+/** Whether every key was seen, of the store or of the chosen bucket. */
+export function isComplete({ next, unread, lacksBuckets }: Looked): boolean {
+  return next === undefined && unread.length === 0 && !lacksBuckets;
 }
 
 function startAfter(buckets: readonly string[], name: string): Start | undefined {
@@ -104,10 +152,12 @@ function withPage(looked: Looked, bucket: string, { keys, partial }: ListAnswer)
 }
 
 /** Describes how far the scans have got. */
-export function coverageOf({ keyCount, buckets, unread, next }: Looked): string {
-  const seen = `${counted(keyCount, "key")} in ${counted(buckets.length, "bucket")}`;
-  if (next === undefined && unread.length > 0) return `Scanned: ${seen}.`;
-  if (keyCount === 0 && next === undefined) return "The store has no keys.";
+export function coverageOf(looked: Looked): string {
+  const { keyCount, buckets, only, next } = looked;
+  const seen = `${counted(keyCount, "key")} in ${only === "" ? counted(buckets.length, "bucket") : `bucket ${only}`}`;
+  if (next === undefined && !isComplete(looked)) return `Scanned: ${seen}.`;
+  if (keyCount === 0 && next === undefined)
+    return `The ${only === "" ? "store" : "bucket"} has no keys.`;
   if (next === undefined) return `All keys were scanned: ${seen}.`;
   return `The first ${counted(keyCount, "key")} were scanned, up to bucket ${next.bucket}. There are more.`;
 }

@@ -35,6 +35,6 @@ export async function merge(): Promise<void> {
 /** The node refuses to delete a bucket with other keys in it. */
 export async function remove(): Promise<void> {
   const reading = await readSample();
-  if (reading.kind !== "absent") await SAMPLE.delete(reading.context, "QUORUM");
+  if (reading.kind !== "absent") await SAMPLE.delete(SAMPLE.conditionOn(reading), "QUORUM");
   await client.ask("DELETE", `/v1/buckets/${SAMPLE.bucket}`);
 }

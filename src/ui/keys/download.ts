@@ -1,9 +1,11 @@
 /** Saves values as files. A value is never opened as a document under the dashboard's origin. */
-import { client, wantsToken } from "../api.ts";
+import { client } from "../api.ts";
+import { session } from "../session/session.ts";
 import { type StoredKey, labelOf } from "./stored-key.ts";
 
 /** The last segment of the key. The browser replaces characters that a file name cannot have. */
-export const fileNameOf = (key: StoredKey): string => labelOf(key).split("/").at(-1) || "value";
+export const fileNameOf = (key: StoredKey): string =>
+  (key.text ?? labelOf(key)).split("/").at(-1) || "value";
 
 /** The blob has no renderable type. */
 export function saveBytes(content: Uint8Array | Blob, name: string): void {
@@ -18,7 +20,7 @@ export function saveBytes(content: Uint8Array | Blob, name: string): void {
  * one the page fetches the value into a blob first.
  */
 export async function download(path: string, name: string): Promise<void> {
-  if (wantsToken()) saveBytes(await fetchBlob(path), name);
+  if (session.token !== "") saveBytes(await fetchBlob(path), name);
   else saveUrl(path, name);
 }
 

@@ -2,13 +2,13 @@
  * A pending write: its text, type, metadata and TTL, and the causal context of the read that it
  * follows.
  *
- * With that context the write replaces exactly the versions shown on the page. A concurrent write
- * stays as a sibling.
+ * The caller adds the condition that the key is still as the page showed it.
  */
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { encodeContent } from "../../client/values/content-encoding.ts";
 import type { NewValue, Sibling } from "./key-client.ts";
 import { mergedJson } from "./json-text.ts";
+import { checkCollection } from "./redis-collection.ts";
 import { unionOf } from "./line-diff.ts";
 import { EDITED_BYTES_MAX, jsonOf } from "./value-text.ts";
 
@@ -87,8 +87,12 @@ function checkText({ text, contentType }: Draft): void {
   if (!/^utf-?8$/i.test(charset) && /[^\x00-\x7f]/.test(text))
     throw new Error(`Cannot save the text as "${contentType}": it is written in UTF-8`);
   if (!isJsonType(contentType)) return;
+  checkCollection(contentType.trim(), parsed(text, contentType));
+}
+
+function parsed(text: string, contentType: string): unknown {
   try {
-    JSON.parse(text);
+    return JSON.parse(text);
   } catch (thrown) {
     const reason = thrown instanceof Error ? thrown.message : String(thrown);
     throw new Error(`Cannot save the text as "${contentType}": it is not JSON: ${reason}`);
@@ -139,6 +143,8 @@ export function valueOfSibling(
   const { bytes, contentType, contentEncoding, meta, expiresAt } = sibling;
   const newest = siblings.find(({ isDeleted }) => !isDeleted);
   const metadata = Object.fromEntries(meta);
-  const end = newest?.expiresAt === expiresAt ? { ttl: "keep" } : { expiresAt };
+  // `keep` would give a sibling that has expired meanwhile the expiry of another one.
+  const isEndless = expiresAt === undefined && newest?.expiresAt === undefined;
+  const end = isEndless ? { ttl: "keep" } : { expiresAt };
   return { bytes, contentType, contentEncoding, metadata, context, ...end };
 }

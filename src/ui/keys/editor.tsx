@@ -1,28 +1,31 @@
 /** Editors for one value: for its text, and for an update to a CRDT. */
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { Button } from "../parts/button.tsx";
 import { Failure, type Work } from "../parts/work.tsx";
 import type { Draft } from "./draft.ts";
+import { type Editing, isChanged } from "./editing.ts";
 
-interface EditingProps {
-  readonly title: string;
-  readonly hint: string;
+export interface EditorProps {
+  readonly editing: Editing;
   readonly work: Work;
+  /** Shown above the buttons. */
+  readonly notice: ComponentChildren;
+  readonly onDraft: (draft: Draft) => void;
+  readonly onSubmit: () => void;
   readonly onCancel: () => void;
 }
 
-export interface EditorProps extends EditingProps {
-  readonly initial: Draft;
-  readonly onSave: (draft: Draft) => void;
+/** Changes a draft, which the caller writes. */
+export function Editor(props: EditorProps): preact.JSX.Element {
+  return props.editing.kind === "value" ? <ValueEditor {...props} /> : <ChangeEditor {...props} />;
 }
 
-/** Produces a draft, which the caller writes. */
-export function Editor({ initial, onSave, ...editing }: EditorProps): preact.JSX.Element {
-  const [draft, setDraft] = useState(initial);
-  const change = (part: Partial<Draft>): void => setDraft({ ...draft, ...part });
+function ValueEditor(props: EditorProps): preact.JSX.Element {
+  const { draft } = props.editing;
+  const change = (part: Partial<Draft>): void => props.onDraft({ ...draft, ...part });
   return (
-    <EditorForm {...editing} words={["Save", "Saving…"]} onSubmit={() => onSave(draft)}>
+    <EditorForm {...props} words={["Save", "Saving…"]}>
       <label class="field">
         Value
         <textarea
@@ -64,10 +67,6 @@ export function Editor({ initial, onSave, ...editing }: EditorProps): preact.JSX
   );
 }
 
-export interface ChangeEditorProps extends Pick<EditingProps, "work" | "onCancel"> {
-  readonly onChange: (change: string) => void;
-}
-
 const EXAMPLES = [
   '{"increment":1}',
   '{"increment":{"tea":2},"delete":["milk"]}',
@@ -76,41 +75,34 @@ const EXAMPLES = [
 ];
 
 /** The input is a partial update, which merges with concurrent ones. */
-export function ChangeEditor({ onChange, ...editing }: ChangeEditorProps): preact.JSX.Element {
-  const [change, setChange] = useState("");
+function ChangeEditor(props: EditorProps): preact.JSX.Element {
+  const { draft } = props.editing;
   return (
-    <EditorForm
-      {...editing}
-      title="Change the value"
-      hint="This value is a CRDT. Enter a partial update, which merges with concurrent updates."
-      words={["Change", "Changing…"]}
-      isReady={change.trim() !== ""}
-      onSubmit={() => onChange(change)}
-    >
+    <EditorForm {...props} words={["Change", "Changing…"]} isReady={draft.text.trim() !== ""}>
       <label class="field">
         Change
         <textarea
           rows={4}
           spellcheck={false}
           placeholder={EXAMPLES.join("\n")}
-          value={change}
-          onInput={({ currentTarget }) => setChange(currentTarget.value)}
+          value={draft.text}
+          onInput={({ currentTarget }) => props.onDraft({ ...draft, text: currentTarget.value })}
         />
       </label>
     </EditorForm>
   );
 }
 
-interface EditorFormProps extends EditingProps {
+interface EditorFormProps extends EditorProps {
   /** The button's labels: before it is pressed, and while it works. */
   readonly words: readonly [string, string];
   readonly isReady?: boolean;
-  readonly onSubmit: () => void;
   readonly children: ComponentChildren;
 }
 
 function EditorForm(props: EditorFormProps): preact.JSX.Element {
-  const { title, hint, words, work, isReady = true, onSubmit, onCancel, children } = props;
+  const { editing, words, work, notice, isReady = true, onSubmit, onCancel, children } = props;
+  const { title, hint } = editing;
   const form = useRef<HTMLFormElement>(null);
   useEffect(() => form.current?.querySelector("textarea")?.focus(), []);
   const submit = (event: Event): void => {
@@ -120,7 +112,8 @@ function EditorForm(props: EditorFormProps): preact.JSX.Element {
   const keys = (event: KeyboardEvent): void => {
     if (event.key !== "Escape") return;
     event.stopPropagation();
-    onCancel();
+    // Only the button discards what the user has typed.
+    if (!isChanged(editing)) onCancel();
   };
   return (
     <form class="editor" aria-label={title} ref={form} onSubmit={submit} onKeyDown={keys}>
@@ -128,6 +121,7 @@ function EditorForm(props: EditorFormProps): preact.JSX.Element {
       {hint !== "" && <p class="soft">{hint}</p>}
       {children}
       <Failure words={work.failed} />
+      {notice}
       <div class="actions">
         <Button type="submit" kind="primary" disabled={work.isBusy || !isReady}>
           {words[work.isBusy ? 1 : 0]}

@@ -1,21 +1,21 @@
 /**
- * The requests of the key views: listings, one key with all its siblings, writes with the context
- * that was read, `explain`.
+ * The requests of the key views: listings, one key with all its siblings, writes on the condition
+ * that the key is as it was read, `explain`.
  *
  * A HEAD request comes first, so that opening a key does not transfer a large value. Other values
  * are read as an envelope, so their bytes are never a document of their own.
  */
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
-import type { WriteOptions } from "../../client/client.ts";
 import { decodeContent } from "../../client/values/content-encoding.ts";
+import type { WriteOptions } from "../../client/values/types.ts";
 import type { SiblingJson } from "../../base/encoding/sibling-json.ts";
-import { etagIn } from "../../client/wire/etags.ts";
+import { etagIn, ifVersion } from "../../client/wire/etags.ts";
 import { bytesOf, listIn, readWritten } from "../../client/wire/readings.ts";
 import { webPlatform } from "../../client/platform/web-platform.ts";
 import { keyPath, problemOf, writeHeaders } from "../../client/wire/wire.ts";
 import { client, getJson } from "../api.ts";
 import type { BucketFacts } from "../buckets/bucket-facts.ts";
-import type { StoredKey } from "./stored-key.ts";
+import { type StoredKey, labelOf } from "./stored-key.ts";
 
 /** The empty level is not sent, so the bucket's own level applies. */
 export const LEVELS = [["", "bucket default"], "ONE", "QUORUM", "ALL", "STRONG"] as const;
@@ -67,9 +67,21 @@ export type KeyReading =
       readonly node: string;
     }
   | { readonly kind: "absent"; readonly context: string; readonly isDeleted: boolean }
-  | { readonly kind: "too-large"; readonly context: string };
+  | { readonly kind: "too-large"; readonly context: string; readonly etag: string };
 
-export interface NewValue extends Omit<WriteOptions, "consistency"> {
+/** The state of a key that a write replaces. */
+export type Version =
+  | { readonly kind: "absent"; readonly context: string }
+  | { readonly kind: "found" | "too-large"; readonly context: string; readonly etag: string };
+
+export function isSameVersion(one: Version, other: Version): boolean {
+  if (one.kind === "absent" || other.kind === "absent") return one.kind === other.kind;
+  return one.etag === other.etag;
+}
+
+export type Condition = Pick<WriteOptions, "context" | "ifMatch" | "ifNoneMatch">;
+
+export interface NewValue extends Omit<WriteOptions, "consistency" | "timeoutMs" | "signal"> {
   /** As they are to be stored. */
   readonly bytes: Uint8Array;
 }
@@ -91,7 +103,8 @@ async function readingOf(answer: Response, pathOf: PathOf): Promise<KeyReading> 
     return { kind: "absent", context: problem.context, isDeleted };
   }
   const envelope = await boundedText(answer);
-  if (envelope === undefined) return { kind: "too-large", context: header("X-Causal-Context") };
+  if (envelope === undefined)
+    return { kind: "too-large", context: header("X-Causal-Context"), etag: etagIn(answer.headers) };
   const siblings = listIn<SiblingJson>(JSON.parse(envelope), "siblings");
   return found(answer, await Promise.all(siblings.map((json) => siblingOf(json, pathOf))));
 }
@@ -207,29 +220,49 @@ export class KeyOfBucket {
     return client.exchange(get, (answer) => readingOf(answer, pathOf), signal);
   }
 
-  async put({ bytes, ...options }: NewValue, level: Level): Promise<string> {
-    const levelled = { ...options, ...consistencyOf(level) };
-    return (await client.put(this.bucket, this.#name, bytes, levelled)).acks;
+  /**
+   * A context alone is not enough: an `lww` bucket ignores it, and it does not notice an expiry.
+   *
+   * @throws RequestError if a proxy has removed the ETag
+   */
+  conditionOn(version: Version): Condition {
+    const { context } = version;
+    if (version.kind === "absent") return { context, ifNoneMatch: "*" };
+    return { context, ...ifVersion({ key: labelOf(this.key), etag: version.etag, context }) };
   }
 
-  /** Applies a CRDT update, given as JSON. */
-  async patch(change: string, level: Level): Promise<string> {
+  put({ bytes, ...options }: NewValue, level: Level): Promise<string> {
+    const contentType = options.contentType || "application/octet-stream";
+    return this.#write("PUT", { ...options, contentType }, level, bytes);
+  }
+
+  /** Applies a CRDT update, given as JSON. It merges with other updates, but brings back no key that is gone. */
+  patch(change: string, level: Level): Promise<string> {
+    return this.#write("PATCH", { contentType: "application/json", ifMatch: "*" }, level, change);
+  }
+
+  delete(condition: Condition, level: Level): Promise<string> {
+    return this.#write("DELETE", condition, level);
+  }
+
+  async #write(
+    method: "PUT" | "PATCH" | "DELETE",
+    options: WriteOptions,
+    level: Level,
+    body?: Uint8Array | string,
+  ): Promise<string> {
     const idempotencyKey = webPlatform.newIdempotencyKey();
-    const options = { contentType: "application/json", ...consistencyOf(level), idempotencyKey };
-    const headers = { ...writeHeaders(options), Prefer: "return=minimal" };
+    const headers = {
+      ...writeHeaders({ ...options, ...consistencyOf(level), idempotencyKey }),
+      ...(method === "PATCH" && { Prefer: "return=minimal" }),
+    };
     const request = {
-      method: "PATCH",
+      method,
       path: this.path,
       headers,
-      body: change,
       hasNewKey: true,
-    } as const;
+      ...(body !== undefined && { body }),
+    };
     return (await client.exchange(request, (answer) => readWritten(answer, ""))).acks;
-  }
-
-  /** Deletes the versions that the context covers. */
-  async delete(context: string, level: Level): Promise<string> {
-    return (await client.delete(this.bucket, this.#name, { context, ...consistencyOf(level) }))
-      .acks;
   }
 }

@@ -1,8 +1,8 @@
 /** Shows the result of reading a key, with its actions: edit, delete, resolve. */
 import { useState } from "preact/hooks";
+import { isProblem } from "../api.ts";
 import { Confirm } from "../parts/dialog.tsx";
 import { Fact } from "../parts/fact.tsx";
-
 import { Failure, type Work } from "../parts/work.tsx";
 import { fileNameOf } from "./download.ts";
 import {
@@ -14,13 +14,16 @@ import {
   valueOfDraft,
   valueOfSibling,
 } from "./draft.ts";
-import { ChangeEditor, Editor } from "./editor.tsx";
+import { type Editing, useEditing } from "./editing.ts";
+import { Editor } from "./editor.tsx";
 import {
   type KeyOfBucket,
   type KeyReading,
   type Level,
   type NewValue,
   type Sibling,
+  type Version,
+  isSameVersion,
 } from "./key-client.ts";
 import { SiblingValue } from "./sibling-value.tsx";
 import { Siblings, type SiblingsProps } from "./siblings.tsx";
@@ -40,80 +43,124 @@ export interface KeyContentProps {
   readonly onReload: () => void;
 }
 
-/** An editor that is open: on what, and under which title. */
-interface Editing {
-  readonly title: string;
-  readonly hint: string;
-  readonly initial: Draft;
-  /** The context of the read that was shown when the editor opened. A later read must not replace it. */
-  readonly context: string;
-}
-
 const MERGE_HINT =
   "This value combines all siblings. If they differ in a field, the newest sibling wins.";
+const CHANGE_HINT =
+  "This value is a CRDT. Enter a partial update, which merges with concurrent updates.";
+const OUTDATED = "The key has changed or expired since the page read it, so it was left as it is.";
+const NO_EXPIRY_TO_KEEP =
+  "Cannot keep the expiry of a key that is gone: enter a TTL, or empty the field for the bucket's default";
 
-function firstEditing({ isNew, reading: { kind, context } }: KeyContentProps): Editing | undefined {
-  if (!isNew || kind !== "absent") return undefined;
-  return { title: "Write a value", hint: "", initial: NEW_DRAFT, context };
+function editingOf(base: Version, title: string, initial: Draft, hint = ""): Editing {
+  return { kind: "value", title, hint, initial, draft: initial, base };
+}
+
+function firstEditing({ isNew, reading }: KeyContentProps): Editing | undefined {
+  if (!isNew || reading.kind !== "absent") return undefined;
+  return editingOf(reading, "Write a value", NEW_DRAFT);
+}
+
+/** Each write is conditional on a version that the page has shown, and returns true on success. */
+function writesOf({ stored, writeLevel, work }: KeyContentProps) {
+  const write = (word: string, act: () => Promise<string>): Promise<boolean> =>
+    work.run(async () => {
+      try {
+        return `${word}: ${acksText(await act())}.`;
+      } catch (thrown) {
+        throw isProblem(thrown) && thrown.status === 412 ? new Error(OUTDATED) : thrown;
+      }
+    });
+  const put = (word: string, base: Version, value: () => NewValue | Promise<NewValue>) =>
+    write(word, async () =>
+      stored.put({ ...(await value()), ...stored.conditionOn(base) }, writeLevel),
+    );
+  const save = ({ kind, draft }: Editing, base: Version): Promise<boolean> =>
+    kind === "change"
+      ? write("Changed", () => stored.patch(draft.text, writeLevel))
+      : put("Saved", base, () => {
+          const isKept = draft.ttl.trim().toLowerCase() === "keep";
+          if (base.kind === "absent" && isKept) throw new Error(NO_EXPIRY_TO_KEEP);
+          return valueOfDraft(draft, base.context);
+        });
+  const remove = (base: Version): Promise<boolean> =>
+    write("Deleted", () => stored.delete(stored.conditionOn(base), writeLevel));
+  return { put, save, remove };
 }
 
 export function KeyContent(props: KeyContentProps): preact.JSX.Element {
-  const { stored, reading, writeLevel, work, onReload } = props;
-  const [open, setOpen] = useState<Editing | "change" | "delete" | undefined>(firstEditing(props));
-  const isEditing = open !== undefined && open !== "delete";
+  const { stored, reading, work, onReload } = props;
+  const [editing, setEditing] = useEditing(stored.path, firstEditing(props));
+  const [deleting, setDeleting] = useState<Version>();
   const siblings = reading.kind === "found" ? reading.siblings : [];
-  const context = reading.context;
   const { isBusy, failed, done } = work;
-  const close = (): void => setOpen(undefined);
-  /** Returns true on success. */
-  const write = (word: string, act: () => Promise<string>): Promise<boolean> =>
-    work.run(async () => `${word}: ${acksText(await act())}.`);
-  const put = (word: string, value: () => NewValue | Promise<NewValue>): Promise<boolean> =>
-    write(word, async () => stored.put(await value(), writeLevel));
-  const change = (text: string): Promise<boolean> =>
-    write("Changed", () => stored.patch(text, writeLevel));
-  const remove = (): void => void write("Deleted", () => stored.delete(context, writeLevel));
+  const { put, save, remove } = writesOf(props);
   const keep = (sibling: Sibling): void => {
-    if (sibling.isDeleted) remove();
-    else void put("Resolved", () => valueOfSibling(sibling, siblings, context));
+    if (sibling.isDeleted) void remove(reading);
+    else void put("Resolved", reading, () => valueOfSibling(sibling, siblings, reading.context));
   };
-  const edit = (title: string, initial: Draft, hint = ""): void =>
-    setOpen({ title, hint, initial, context });
+  const merge = (): void =>
+    setEditing(editingOf(reading, "Merge the siblings", mergedDraft(siblings), MERGE_HINT));
+  const saveOn = (open: Editing, base: Version): void =>
+    void save(open, base).then((isDone) => isDone && setEditing(undefined));
   return (
     <>
-      {!isEditing && <Failure words={failed} />}
+      {editing === undefined && <Failure words={failed} />}
       <Reading
-        {...{ reading, isBusy }}
+        reading={reading}
+        isBusy={isBusy || editing !== undefined}
         fileName={fileNameOf(stored.key)}
         onKeep={keep}
-        onMerge={() => edit("Merge the siblings", mergedDraft(siblings), MERGE_HINT)}
+        onMerge={merge}
       />
       <div class="said" aria-live="polite">
         {done !== "" && <p class="notice">{done}</p>}
       </div>
-      {!isEditing && <Actions {...{ reading, isBusy, onReload }} onEdit={edit} onOpen={setOpen} />}
-      {open === "change" && (
-        <ChangeEditor
-          work={work}
-          onCancel={close}
-          onChange={(text) => void change(text).then((isDone) => isDone && close())}
+      {editing === undefined ? (
+        <Actions
+          {...{ reading, isBusy, onReload }}
+          onEdit={setEditing}
+          onDelete={() => setDeleting(reading)}
         />
-      )}
-      {typeof open === "object" && (
+      ) : (
         <Editor
-          {...{ ...open, work }}
-          onCancel={close}
-          onSave={(draft) =>
-            void put("Saved", () => valueOfDraft(draft, open.context)).then(
-              (isDone) => isDone && close(),
-            )
+          {...{ editing, work }}
+          notice={
+            <Outdated {...{ editing, reading, isBusy }} onSave={() => saveOn(editing, reading)} />
           }
+          onDraft={(draft) => setEditing({ ...editing, draft })}
+          onSubmit={() => saveOn(editing, editing.base)}
+          onCancel={() => setEditing(undefined)}
         />
       )}
-      {open === "delete" && (
-        <ConfirmDelete stored={stored} onAnswer={(isYes) => (close(), isYes && remove())} />
+      {deleting !== undefined && (
+        <ConfirmDelete
+          stored={stored}
+          onAnswer={(isYes) => (setDeleting(undefined), isYes && void remove(deleting))}
+        />
       )}
     </>
+  );
+}
+
+interface OutdatedProps {
+  readonly editing: Editing;
+  readonly reading: KeyReading;
+  readonly isBusy: boolean;
+  readonly onSave: () => void;
+}
+
+/** The way on for a draft whose key has changed. It has its own button, so a second press of Save replaces nothing. */
+function Outdated({ editing, reading, isBusy, onSave }: OutdatedProps): preact.JSX.Element | null {
+  if (editing.kind === "change" || isSameVersion(editing.base, reading)) return null;
+  const isGone = reading.kind === "absent";
+  return (
+    <p class="notice is-warn">
+      {isGone ? "The value that you edited is gone." : "The key now has the value above."} Your
+      draft is kept.{" "}
+      <Button disabled={isBusy} onClick={onSave}>
+        {isGone ? "Create the key again" : "Replace that value"}
+      </Button>
+    </p>
   );
 }
 
@@ -130,10 +177,7 @@ function ConfirmDelete({ stored, onAnswer }: ConfirmDeleteProps): preact.JSX.Ele
       isDanger
       onAnswer={onAnswer}
     >
-      <p>
-        The version that you read is deleted on every node. A value that another client has written
-        since stays.
-      </p>
+      <p>The key is deleted on every node, unless it has changed since the page read it.</p>
     </Confirm>
   );
 }
@@ -203,32 +247,35 @@ function ReadingFacts({ reading }: { readonly reading: Found }): preact.JSX.Elem
 
 interface ActionsProps extends Pick<KeyContentProps, "reading" | "onReload"> {
   readonly isBusy: boolean;
-  readonly onEdit: (title: string, draft: Draft) => void;
-  readonly onOpen: (what: "change" | "delete") => void;
+  readonly onEdit: (editing: Editing) => void;
+  readonly onDelete: () => void;
 }
 
 function Actions(props: ActionsProps): preact.JSX.Element {
-  const { reading, isBusy, onEdit, onOpen, onReload } = props;
+  const { reading, isBusy, onEdit, onDelete, onReload } = props;
+  const edit = (title: string, initial: Draft): void => onEdit(editingOf(reading, title, initial));
+  const change = (): void =>
+    onEdit({ ...editingOf(reading, "Change the value", NEW_DRAFT, CHANGE_HINT), kind: "change" });
   const only = onlyValue(reading);
   return (
     <div class="actions">
       {only?.isMerged === true && (
-        <Button disabled={isBusy} onClick={() => onOpen("change")}>
+        <Button disabled={isBusy} onClick={change}>
           Change
         </Button>
       )}
       {only !== undefined && !only.isMerged && isEditable(only) && (
-        <Button disabled={isBusy} onClick={() => onEdit("Edit the value", draftOf(only))}>
+        <Button disabled={isBusy} onClick={() => edit("Edit the value", draftOf(only))}>
           Edit
         </Button>
       )}
       {reading.kind === "absent" && (
-        <Button disabled={isBusy} onClick={() => onEdit("Write a value", NEW_DRAFT)}>
+        <Button disabled={isBusy} onClick={() => edit("Write a value", NEW_DRAFT)}>
           Write a value
         </Button>
       )}
       {reading.kind !== "absent" && (
-        <Button kind="danger" disabled={isBusy} onClick={() => onOpen("delete")}>
+        <Button kind="danger" disabled={isBusy} onClick={onDelete}>
           Delete
         </Button>
       )}

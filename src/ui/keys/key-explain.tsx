@@ -61,7 +61,7 @@ export function KeyExplain({ stored, turn }: KeyExplainProps): preact.JSX.Elemen
   });
   const explanation = explained.value;
   const nodes = explanation === undefined ? [] : judgedNodes(explanation);
-  const ring = useAnswer<RingSummary>("/v1/cluster/ring", {
+  const ring = useAnswer<RingSummary>(sample === undefined ? "" : "/v1/cluster/ring", {
     version: sample?.cluster.layoutVersion,
   });
   return (

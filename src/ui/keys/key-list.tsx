@@ -1,5 +1,5 @@
 /** A page of a bucket: folders first, then keys, each one button in a list that arrow keys walk through. */
-import { useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { formatBytes } from "../parts/format.ts";
 import type { ListAnswer } from "../../client/client.ts";
 import type { ListedJson } from "../../client/wire/listing.ts";
@@ -8,6 +8,8 @@ import { untilText } from "./words.ts";
 
 export interface KeyListProps {
   readonly page: ListAnswer;
+  /** Another page starts at its top. A page that is only read again keeps its position. */
+  readonly pageId: string;
   /** The common prefix of the page, shown once above the list. */
   readonly prefix: StoredKey;
   /** Identity of the key that is open, or empty. */
@@ -28,6 +30,7 @@ const STEPS: Readonly<Record<string, (index: number, count: number) => number>> 
 
 export function KeyList({
   page,
+  pageId,
   prefix,
   openId,
   nowMs,
@@ -35,6 +38,7 @@ export function KeyList({
   onKey,
 }: KeyListProps): preact.JSX.Element {
   const list = useRef<HTMLUListElement>(null);
+  useLayoutEffect(() => void list.current?.scrollTo(0, 0), [pageId]);
   const walk = (event: KeyboardEvent): void => {
     const step = STEPS[event.key];
     if (step === undefined || event.altKey || event.ctrlKey || event.metaKey) return;
@@ -65,7 +69,7 @@ export function KeyList({
   );
 }
 
-interface KeyRowProps extends Omit<KeyListProps, "page" | "onFolder"> {
+interface KeyRowProps extends Omit<KeyListProps, "page" | "pageId" | "onFolder"> {
   readonly listed: ListedJson;
 }
 

@@ -1,7 +1,7 @@
 /**
  * One key: its value or its siblings, their metadata, its replicas, and its actions.
  *
- * Every write carries the context of the reading that is on the page. After it the key is read
+ * Every write is conditional on a reading that the page has shown. After it the key is read
  * again, so the page shows the cluster's state and not what was sent.
  */
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -31,7 +31,9 @@ export function KeyPanel(props: KeyPanelProps): preact.JSX.Element {
     heading.current?.focus({ preventScroll: true });
     heading.current?.scrollIntoView({ block: "nearest" });
   }, [path]);
-  const reading = useLoaded(`${path} ${readLevel}`, (signal) => stored.read(readLevel, signal));
+  const reading = useLoaded(path, (signal) => stored.read(readLevel, signal), {
+    version: readLevel,
+  });
   const [writes, setWrites] = useState(0);
   const work = useWork(() => {
     setWrites(writes + 1);

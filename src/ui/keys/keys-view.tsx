@@ -9,6 +9,8 @@ import { BUCKET_NAME } from "../../base/bucket-name.ts";
 import type { ListAnswer } from "../../client/client.ts";
 import { client } from "../api.ts";
 import { type BucketFacts, bucketToBrowse } from "../buckets/bucket-facts.ts";
+import { Scopes } from "../session/scopes.tsx";
+import { session } from "../session/session.ts";
 import type { Place } from "../shell/place.ts";
 import { useChanges } from "./changes.ts";
 import { filledPage, isEmptyPage } from "./filled-page.ts";
@@ -48,6 +50,7 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
         <h1>Keys</h1>
         <NewKey at={at} />
       </div>
+      <Scopes />
       <KeySearch
         {...{ at, readLevel, writeLevel }}
         buckets={buckets.value ?? []}
@@ -73,18 +76,19 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
 }
 
 /**
- * Selects a bucket with keys if the URL names none. It adds no history entry, so the back button does
- * not stop here.
+ * Selects the token's first scope, or a bucket with keys, if the URL names none. It adds no history
+ * entry, so the back button does not stop here.
  */
 function useFirstBucket(at: KeysPlace, buckets: readonly BucketFacts[] | undefined): void {
-  const first = bucketToBrowse(buckets ?? []);
+  const scope = session.holder?.scopes?.[0];
+  const first = scope?.bucket ?? bucketToBrowse(buckets ?? []);
   useEffect(() => {
     if (keysPlaceHere().bucket === "" && first !== undefined)
-      move({ bucket: first }, "no step back");
+      move({ bucket: first, ...(scope && { prefix: keyOfText(scope.prefix) }) }, "no step back");
   }, [at.bucket, first]);
 }
 
-/** `/` focuses the search unless the user is typing. Esc closes the open item. */
+/** `/` focuses the search unless the user is typing. Esc closes the open key, unless it is being edited. */
 function useShortcuts(close: (() => void) | undefined): void {
   useEffect(() => {
     const onKey = (event: KeyboardEvent): void => {
@@ -93,7 +97,10 @@ function useShortcuts(close: (() => void) | undefined): void {
       if (event.key === "/" && !isTyping) {
         event.preventDefault();
         document.querySelector<HTMLElement>("[data-search]")?.focus();
-      } else if (event.key === "Escape" && document.querySelector("dialog[open]") === null) {
+      } else if (
+        event.key === "Escape" &&
+        document.querySelector("dialog[open], .editor") === null
+      ) {
         close?.();
       }
     };
@@ -108,6 +115,7 @@ const NO_SUCH_NAME =
 const TYPED = "input, textarea, select, [contenteditable]";
 
 interface Pages extends Loaded<ListAnswer> {
+  readonly id: string;
   /** Counts from 1. */
   readonly number: number;
   readonly next: (() => void) | undefined;
@@ -126,7 +134,8 @@ function usePages(at: KeysPlace, level: Level): Pages {
   const [walked, setWalked] = useState({ listId: "", cursors: [] as readonly string[] });
   const cursors = walked.listId === listId ? walked.cursors : [];
   const cursor = cursors.at(-1) ?? "";
-  const page = useLoaded(listId === "" ? "" : `${listId} ${cursor}`, (signal) => {
+  const id = listId === "" ? "" : `${listId} ${cursor}`;
+  const page = useLoaded(id, (signal) => {
     const options = {
       ...{ prefix: prefix.bytes, delimiter, signal, limit: PAGE_KEYS },
       ...(level !== "" && { consistency: level }),
@@ -141,6 +150,7 @@ function usePages(at: KeysPlace, level: Level): Pages {
   const walk = (to: readonly string[]) => () => setWalked({ listId, cursors: to });
   return {
     ...page,
+    id,
     value: last.current.value,
     number: cursors.length + 1,
     next: next === "" ? undefined : walk([...cursors, next]),
@@ -189,6 +199,7 @@ function Listing({ at, pages, openId, isCache, error }: ListingProps): preact.JS
       {page !== undefined && !isEmpty && (
         <KeyList
           {...{ page, openId }}
+          pageId={pages.id}
           prefix={at.prefix}
           nowMs={Date.now()}
           onFolder={(prefix) => move({ prefix, key: undefined })}

@@ -1,9 +1,8 @@
 /**
  * Siblings side by side: the content of each, where two of them differ, and one click to decide.
  *
- * No sibling is chosen automatically. Keeping one, or writing a merged value, carries the context
- * of the read that is shown, so a value that came meanwhile is not lost: it is a sibling of the new
- * value.
+ * No sibling is chosen automatically. Keeping one, or writing a merged value, is conditional on
+ * the read that is shown, so a value that came meanwhile is not lost.
  */
 import { useState } from "preact/hooks";
 import { isEditable, isMergeable, textOf } from "./draft.ts";

@@ -4,7 +4,8 @@
  * A listing gives `key` or `keyB64`.
  *
  * A label is exactly one line: control characters and those that turn the direction of writing are
- * spelled out, so that no key looks like another one.
+ * spelled out, so that no key looks like another one. So are unusual spaces, and a space that is not
+ * alone between two other characters is shown as "␣".
  */
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors.ts";
@@ -51,10 +52,18 @@ export function keyOfPath(path: string): StoredKey {
 
 /** Shows bytes that are not UTF-8 as in source code: ASCII as it is, the rest as `\xff`. */
 export function labelOf({ bytes, text }: StoredKey): string {
-  if (text !== undefined) return visible(text);
+  if (text !== undefined) return withSpacesShown(visible(text));
   const escaped = (character: string): string =>
     `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`;
-  return String.fromCharCode(...bytes).replaceAll(/[^ -~]/g, escaped);
+  return withSpacesShown(String.fromCharCode(...bytes).replaceAll(/[^ -~]/g, escaped));
+}
+
+function withSpacesShown(label: string): string {
+  const escaped = (character: string): string =>
+    `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return label
+    .replaceAll(/(?! )[\p{Zs}␣]/gu, escaped)
+    .replaceAll(/ {2,}|^ | $/g, (spaces) => "␣".repeat(spaces.length));
 }
 
 /** Equal only for equal keys. It serves as the key of list items. */

@@ -14,7 +14,7 @@ import { counted, formatBytes, listed } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";
 import { Failure, type Work, useWork } from "../parts/work.tsx";
 import { wordsOfAdvice } from "./advice.ts";
-import { ChangeForm } from "./change-form.tsx";
+import { ChangeForm, type Trial, subjectOf } from "./change-form.tsx";
 import { Preview } from "./preview.tsx";
 import { Button } from "../parts/button.tsx";
 import { Transfer } from "../overview/transfer.tsx";
@@ -25,13 +25,13 @@ const RELOAD_MS = 3000;
 const ADVICE_MS = 10_000;
 
 export function LayoutView() {
-  const { sample } = useLive();
+  const { sample, status } = useLive();
   const answer = useAnswer<LayoutSummary>(PATH, { everyMs: RELOAD_MS });
   const { value: layout, error, again } = answer;
-  const [trial, setTrial] = useState<LayoutSummary>();
+  const [trial, setTrial] = useState<Trial>();
   const { run, failed } = useWork(again);
   if (sample === undefined || layout === undefined)
-    return error === "" ? <Waiting /> : <Failure words={error} />;
+    return error === "" || status === "limited" ? <Waiting /> : <Failure words={error} />;
   const names = sample.nodes.filter(({ state }) => state !== "left").map(({ id }) => id);
   const send = (path: string, change: ChangeRequest): Promise<unknown> =>
     client.post(`${PATH}/${path}`, { changes: [change] });
@@ -49,13 +49,18 @@ export function LayoutView() {
       <Failure words={failed} />
       <Transfer />
       {layout.change !== null && <Change change={layout.change} />}
-      <Staged layout={layout} run={run} />
+      {/* The key closes a question about changes that are no longer the staged ones. */}
+      <Staged key={subjectOf(undefined, layout)} layout={layout} run={run} />
       <Card title="Stage a change">
         <ChangeForm
           layout={layout}
           names={names}
+          trial={trial}
           onPreview={(change) =>
-            void run(async () => setTrial((await send("preview", change)) as LayoutSummary))
+            void run(async () => {
+              const result = (await send("preview", change)) as LayoutSummary;
+              setTrial({ subject: subjectOf(change, layout), result });
+            })
           }
           onStage={(change) =>
             void run(async () => {
@@ -64,8 +69,6 @@ export function LayoutView() {
             })
           }
         />
-        {trial?.preview !== undefined && <Preview preview={trial.preview} />}
-        {trial !== undefined && trial.preview === undefined && <p>This change has no effect.</p>}
       </Card>
     </>
   );

@@ -3,20 +3,22 @@
  * where it breaks it is opened again, after waits that double up to `WAIT_MAX_MS`. The last sample
  * stays on the screen, marked as stale. One `Live` for the page; it stops while the page is hidden.
  */
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { EventParser } from "../../client/wire/event-parser.ts";
 import { sleep } from "../../client/platform/platform.ts";
 import { webPlatform } from "../../client/platform/web-platform.ts";
 import type { LiveSample, PastSample } from "../../http/api/live-api.ts";
-import { NO_ANSWER, client, getJson, mayAskAgain, wordsOf } from "../api.ts";
+import { NO_ANSWER, client, getJson, isProblem, wordsOf } from "../api.ts";
 import { whileSeen } from "../parts/seen.ts";
+import { session } from "../session/session.ts";
 import { remembered, withRecorded } from "./history.ts";
 
-export type LiveStatus = "connecting" | "live" | "gone";
+/** `limited`: the node responds, but the token's scopes or its rate limit keep it from the samples. */
+export type LiveStatus = "connecting" | "live" | "limited" | "gone";
 
 export interface LiveState {
   readonly status: LiveStatus;
-  /** Why it is gone. */
+  /** Why it is limited or gone. */
   readonly reason: string;
   readonly sample: LiveSample | undefined;
   /** The last minutes, oldest first. */
@@ -39,20 +41,26 @@ const WAIT_MAX_MS = 10_000;
 const SILENCE_MAX_MS = 5000;
 const PATH = "/v1/admin/live";
 
+const UNKNOWN: LiveState = {
+  status: "connecting",
+  reason: "",
+  sample: undefined,
+  history: [],
+  lacksPast: false,
+};
+
 class Live {
-  state: LiveState = {
-    status: "connecting",
-    reason: "",
-    sample: undefined,
-    history: [],
-    lacksPast: false,
-  };
+  state: LiveState = UNKNOWN;
   readonly #listeners = new Set<() => void>();
   #stop = (): void => undefined;
 
-  /** Runs while the page is visible. */
+  /** Runs while the page is visible. The samples of one token are not kept for the next. */
   start(): void {
-    this.#stop = whileSeen((signal) => void this.#run(signal));
+    session.listen(() => {
+      this.#set(UNKNOWN);
+      this.retry();
+    });
+    this.retry();
   }
 
   listen(listener: () => void): () => void {
@@ -62,24 +70,27 @@ class Live {
 
   /** Now instead of after the wait. */
   retry(): void {
-    mayAskAgain();
     this.#stop();
-    this.start();
+    if (session.status !== "signed-out") this.#stop = whileSeen((signal) => void this.#run(signal));
   }
 
   async #run(signal: AbortSignal): Promise<void> {
     let waitMs = WAIT_MIN_MS;
     while (!signal.aborted) {
       let reason = "The node ended the connection";
+      let refusal = 0;
       try {
         await this.#follow(signal);
       } catch (thrown) {
         // Browsers throw it where a connection breaks, and for mistakes of the page itself, which has none here.
         reason = thrown instanceof TypeError ? NO_ANSWER : wordsOf(thrown);
+        if (isProblem(thrown)) refusal = thrown.status;
       }
       if (signal.aborted) return;
       if (this.state.status === "live") waitMs = WAIT_MIN_MS;
-      this.#set({ ...this.state, status: "gone", reason });
+      if (refusal === 403) return this.#set({ ...UNKNOWN, status: "limited", reason });
+      if (refusal === 429) this.#set({ ...UNKNOWN, status: "limited", reason });
+      else this.#set({ ...this.state, status: "gone", reason });
       await sleep(webPlatform, waitMs, signal).catch(() => undefined);
       waitMs = Math.min(WAIT_MAX_MS, waitMs * 2);
     }
@@ -144,6 +155,6 @@ export const live = new Live();
 /** Draws the component anew with every sample. */
 export function useLive(): LiveState {
   const [state, setState] = useState(live.state);
-  useEffect(() => live.listen(() => setState(live.state)), []);
+  useLayoutEffect(() => live.listen(() => setState(live.state)), []);
   return state;
 }

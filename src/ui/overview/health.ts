@@ -1,7 +1,8 @@
 /** The health of a cluster in one sentence: what works, and what it means where something does not. */
 import type { LiveSample } from "../../http/api/live-api.ts";
 import type { LinkSummary } from "../../administration/reports.ts";
-
+import type { BucketFacts } from "../buckets/bucket-facts.ts";
+import { type Outage, outageOf } from "./outage.ts";
 import { counted, formatAge, formatCount, listed } from "../parts/format.ts";
 
 export interface Health {
@@ -24,8 +25,9 @@ export function healthOf(
   sample: LiveSample,
   links: readonly LinkSummary[] = [],
   findings: readonly Finding[] = [],
+  buckets?: readonly BucketFacts[],
 ): Health {
-  const ofNodes = healthOfNodes(sample);
+  const ofNodes = healthOfNodes(sample, outageOf(sample, buckets));
   const ofLinks = healthOfLinks(links);
   if (ofNodes.level === "good") return ofLinks ?? withFindings(ofNodes, findings);
   if (ofLinks === undefined) return ofNodes;
@@ -71,27 +73,27 @@ function withFindings(good: Health, findings: readonly Finding[]): Health {
   };
 }
 
-function healthOfNodes(sample: LiveSample): Health {
+function healthOfNodes(sample: LiveSample, outage: Outage): Health {
   const { cluster, nodes, hints, atMs } = sample;
   const named = (...states: readonly string[]): readonly string[] =>
     nodes.filter(({ state }) => states.includes(state)).map(({ id }) => id);
   const down = named("down");
   const members = nodes.filter(({ state }) => state !== "left").length;
   const copies = Math.min(cluster.n, members);
-  if (down.length > 0) return withoutNodes(down, copies, sample);
+  if (down.length > 0) return withoutNodes(down, outage, sample);
   const suspect = named("suspect");
   if (suspect.length > 0)
     return {
       level: "warn",
       title: `${listed(suspect)} ${suspect.length === 1 ? "is" : "are"} suspected`,
-      detail: "Heartbeats are overdue. Reads and writes continue.",
+      detail: `Heartbeats are overdue. ${outage.words}`,
     };
   const syncing = named("syncing");
   if (syncing.length > 0)
     return {
       level: "warn",
       title: `${listed(syncing)} ${syncing.length === 1 ? "is" : "are"} catching up`,
-      detail: `It fetches missed writes before it serves its partitions again. Reads and writes continue.`,
+      detail: `It fetches missed writes before it serves its partitions again. ${outage.words}`,
     };
   if (cluster.partitions.syncing > 0)
     return {
@@ -101,6 +103,7 @@ function healthOfNodes(sample: LiveSample): Health {
     };
   const strained = underStrain(nodes);
   if (strained !== undefined) return strained;
+  if (sample.change !== null) return rebalancingTo(sample.change.version);
   const held = hints.reduce((sum, { count }) => sum + count, 0);
   if (held > 0) {
     const oldest = Math.min(...hints.map(({ oldestMs }) => oldestMs));
@@ -145,24 +148,20 @@ function underStrain(nodes: LiveSample["nodes"]): Health | undefined {
   };
 }
 
-/**
- * A quorum is among the replicas of one key. While no more nodes are down than it tolerates, every
- * key has one.
- */
-function withoutNodes(down: readonly string[], copies: number, sample: LiveSample): Health {
-  const missable = copies - (Math.floor(copies / 2) + 1);
-  const held = sample.hints.reduce((sum, { count }) => sum + count, 0);
-  const title = `${listed(down)} ${down.length === 1 ? "is" : "are"} down`;
-  const kept = held > 0 ? ` ${counted(held, "hint")} pending.` : "";
-  if (down.length <= missable)
-    return {
-      level: "warn",
-      title,
-      detail: `Every key still has a quorum: reads and writes continue.${kept}`,
-    };
+function rebalancingTo(version: number): Health {
   return {
-    level: "bad",
-    title,
-    detail: `Keys that have ${missable + 1} of their ${copies} replicas there have no strict quorum.${kept}`,
+    level: "warn",
+    title: "All nodes are up; rebalancing is in progress",
+    detail: `The new replicas of layout version ${version} do not serve reads yet.`,
+  };
+}
+
+function withoutNodes(down: readonly string[], outage: Outage, sample: LiveSample): Health {
+  const held = sample.hints.reduce((sum, { count }) => sum + count, 0);
+  const kept = held > 0 ? ` ${counted(held, "hint")} pending.` : "";
+  return {
+    level: outage.isFailing ? "bad" : "warn",
+    title: `${listed(down)} ${down.length === 1 ? "is" : "are"} down`,
+    detail: `${outage.words}${kept}`,
   };
 }

@@ -6,28 +6,38 @@ import { uncountedIn } from "../../base/text/uncounted.ts";
 import type { LiveRates, LiveSample } from "../../http/api/live-api.ts";
 import { latencyIn, pointsOf } from "../live/history.ts";
 import { type LiveState, useLive } from "../live/live.ts";
-import { type Looked, look } from "../conflicts/look.ts";
+import { type Looked, isComplete, look } from "../conflicts/look.ts";
+import { bucketsThere } from "../keys/key-client.ts";
 import { Card } from "../parts/card.tsx";
 import { Chart, type Line } from "../parts/chart.tsx";
 import { Fact } from "../parts/fact.tsx";
 import { formatBytes, formatCount, formatMs, formatRate, sinceText } from "../parts/format.ts";
 import { useLoaded } from "../parts/loaded.ts";
 import { roundOf } from "../repair/verified.ts";
+import { Scopes } from "../session/scopes.tsx";
+import { session } from "../session/session.ts";
 import { Caches, Links, useLinks } from "./buckets.tsx";
 import { Findings, useFindings } from "./findings.tsx";
+import { absentIn } from "./outage.ts";
 import { healthOf } from "./health.ts";
 import { NodeTable } from "./node-table.tsx";
 import { ProcessCharts } from "./process-charts.tsx";
 import { Transfer } from "./transfer.tsx";
+
+const BUCKETS_EVERY_MS = 10_000;
 
 export function OverviewView() {
   const state = useLive();
   const { sample } = state;
   const links = useLinks() ?? [];
   const states = [...(sample?.nodes ?? []), ...links].map((each) => each.state);
-  const findings = useFindings([...states, sample?.cluster.partitions.syncing].join());
+  const findings = useFindings(
+    sample === undefined ? "" : [...states, sample.cluster.partitions.syncing].join(),
+  );
+  const isWhole = sample === undefined || absentIn(sample) === 0;
+  const buckets = useLoaded(isWhole ? "" : "buckets", bucketsThere, { everyMs: BUCKETS_EVERY_MS });
   if (sample === undefined) return <Waiting />;
-  const { title, detail, level } = healthOf(sample, links, findings.value?.findings);
+  const { title, detail, level } = healthOf(sample, links, findings.value?.findings, buckets.value);
   return (
     <>
       <div class={`page-head health is-${level}`}>
@@ -49,6 +59,13 @@ export function OverviewView() {
 
 export function Waiting() {
   const { status, reason } = useLive();
+  if (status === "limited")
+    return (
+      <section class="empty">
+        <h1>This token cannot show the whole cluster</h1>
+        {session.holder?.scopes === undefined ? <p>{reason}.</p> : <Scopes />}
+      </section>
+    );
   return (
     <section class="empty">
       <h1>{status === "gone" ? "No data from the node" : "Connecting to the node"}</h1>
@@ -119,8 +136,8 @@ function KeyFacts({ estimate }: { readonly estimate: number }) {
         />
       </>
     );
-  const { keyCount, conflicts, next, unread } = value;
-  const isAll = next === undefined && unread.length === 0;
+  const { keyCount, conflicts } = value;
+  const isAll = isComplete(value);
   return (
     <>
       <Fact

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import type { NodeSummary } from "../../administration/reports.ts";
 import { Button } from "./button.tsx";
 import { formatCount } from "./format.ts";
+import { turning } from "./pager.tsx";
 
 const PAGE_ROWS = 20;
 
@@ -25,10 +26,10 @@ export function usePages<Row>(
   return [
     shown,
     <p key="pages" class="actions">
-      <Button disabled={page === 0} onClick={() => setPage(page - 1)}>
+      <Button disabled={page === 0} onClick={turning(() => setPage(page - 1))}>
         Previous
       </Button>
-      <Button disabled={page === last} onClick={() => setPage(page + 1)}>
+      <Button disabled={page === last} onClick={turning(() => setPage(page + 1))}>
         Next
       </Button>
       <span class="soft">

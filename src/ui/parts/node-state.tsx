@@ -2,7 +2,7 @@
 import type { NodeSummary } from "../../administration/reports.ts";
 
 interface NodeStateProps {
-  readonly state: NodeSummary["state"];
+  readonly state: NodeSummary["state"] | "joining";
   readonly slow?: NodeSummary["slow"] | undefined;
 }
 

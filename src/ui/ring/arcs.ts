@@ -15,6 +15,11 @@ export const SEGMENTS_MAX = 1024;
 /** Marks a partition that has no replica in a band. */
 const NO_NODE = "";
 
+/** The state of a partition in words. A replica that still receives its data does not serve. */
+export function stateOf({ state, receiving }: RingPartition): string {
+  return receiving === undefined ? state : `moving to ${receiving.join(", ")}`;
+}
+
 /** How many partitions share a segment: a power of two, as their number is. */
 export const partitionsPerSegment = (q: number): number => Math.ceil(q / SEGMENTS_MAX);
 

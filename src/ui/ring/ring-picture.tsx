@@ -6,7 +6,7 @@ import { useMemo } from "preact/hooks";
 import type { RingPartition } from "../../administration/reports.ts";
 import type { ColourOf } from "../parts/colours.ts";
 import { counted } from "../parts/format.ts";
-import { arcPath, bandPaths, partitionAt } from "./arcs.ts";
+import { arcPath, bandPaths, partitionAt, stateOf } from "./arcs.ts";
 
 const SIZE = 520;
 const OUTER = 250;
@@ -14,6 +14,8 @@ const BAND = 34;
 const GAP = 3;
 /** A higher replication factor is rare, and would leave no space in the middle. */
 const BANDS_MAX = 5;
+/** Gives the replicas that a node still receives a path of their own. No name of a node starts with it. */
+const RECEIVING = "\n";
 
 export interface RingPictureProps {
   readonly partitions: readonly RingPartition[];
@@ -71,7 +73,7 @@ export function RingPicture(props: RingPictureProps) {
 
 function wordsOf(partition: RingPartition | undefined): string {
   if (partition === undefined) return "";
-  return `Partition ${partition.partition}: ${partition.owners.join(", ")}; ${partition.state}`;
+  return `Partition ${partition.partition}: ${partition.owners.join(", ")}; ${stateOf(partition)}`;
 }
 
 function keyMove(key: string, from: number, q: number): number | undefined {
@@ -94,12 +96,23 @@ function BandPaths(props: RingPictureProps & { readonly copy: number }) {
   const { partitions, copy, groupOf, colourOf, focused, isDown } = props;
   const outerRadius = OUTER - copy * BAND;
   const band = { outerRadius, innerRadius: outerRadius - BAND + GAP };
-  const paths = useMemo(() => [...bandPaths(partitions, copy, band)], [partitions, copy]);
+  const paths = useMemo(() => {
+    const marked = partitions.map(({ owners, receiving }) => ({
+      owners:
+        receiving === undefined
+          ? owners
+          : owners.map((id) => (receiving.includes(id) ? RECEIVING + id : id)),
+    }));
+    return Array.from(bandPaths(marked, copy, band), ([name, path]) => {
+      const isReceiving = name.startsWith(RECEIVING);
+      return [isReceiving ? name.slice(RECEIVING.length) : name, path, isReceiving] as const;
+    });
+  }, [partitions, copy]);
   // Outlines are not to be covered by neighbours.
   const inOrder = paths.toSorted(([a], [b]) => Number(isDown(a)) - Number(isDown(b)));
   return (
     <g>
-      {inOrder.map(([owner, path]) => {
+      {inOrder.map(([owner, path, isReceiving]) => {
         const group = groupOf(owner);
         const focus = group === focused || owner === focused ? "is-focus" : "";
         const down = isDown(owner) ? "is-down-arc" : "";
@@ -107,8 +120,8 @@ function BandPaths(props: RingPictureProps & { readonly copy: number }) {
         // The outline closes the seams between neighbours.
         return (
           <path
-            key={owner}
-            class={`${focus} ${down}`}
+            key={`${owner} ${isReceiving}`}
+            class={`${focus} ${down} ${isReceiving ? "is-filling-arc" : ""}`}
             d={path}
             fill={colour}
             stroke={colour}
@@ -153,7 +166,7 @@ function Middle({ partitions, chosen, copies }: RingPictureProps & { readonly co
       <text y="-1em">Partition {partition.partition}</text>
       <text y="0.5em">{partition.owners.join(" · ")}</text>
       <text class="soft" y="2.5em">
-        {partition.state}
+        {stateOf(partition)}
       </text>
     </>
   );

@@ -2,26 +2,38 @@
  * The replicas of partitions: the ring coloured by node or zone, the nodes beside it, and the same
  * as a table.
  */
-import { useMemo, useState } from "preact/hooks";
+import { useMemo, useRef, useState } from "preact/hooks";
+import type { LiveSample } from "../../http/api/live-api.ts";
 import type { NodeSummary, RingPartition, RingSummary } from "../../administration/reports.ts";
 import { useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";
 import { type ColourOf, byNumber, coloursOf } from "../parts/colours.ts";
 import { counted, formatPercent } from "../parts/format.ts";
-import { useAnswer } from "../parts/loaded.ts";
+import { type Loaded, useAnswer } from "../parts/loaded.ts";
 import { troubleOf, usePages } from "../parts/node-pages.tsx";
 import { NodeState, zoneText } from "../parts/node-state.tsx";
 import { type Column, Table, column } from "../parts/table.tsx";
 import { Failure } from "../parts/work.tsx";
-import { partitionsPerSegment } from "./arcs.ts";
+import { partitionsPerSegment, stateOf } from "./arcs.ts";
 import { RingPicture } from "./ring-picture.tsx";
 
 type Grouping = "owner" | "zone";
 
+/** How often the ring is read while replicas move. */
+const MOVING_EVERY_MS = 3000;
+
+function useRing(sample: LiveSample | undefined): Loaded<RingSummary> {
+  const isMoving = useRef(false);
+  const turn = isMoving.current ? Math.floor((sample?.atMs ?? 0) / MOVING_EVERY_MS) : 0;
+  const version = `${sample?.cluster.layoutVersion}/${sample?.cluster.partitions.serving}/${turn}`;
+  const ring = useAnswer<RingSummary>(sample === undefined ? "" : "/v1/cluster/ring", { version });
+  isMoving.current = ring.value?.partitions.some(({ receiving }) => receiving) === true;
+  return ring;
+}
+
 export function RingView() {
   const { sample } = useLive();
-  const version = sample && `${sample.cluster.layoutVersion}/${sample.cluster.partitions.serving}`;
-  const { value: ring, error } = useAnswer<RingSummary>("/v1/cluster/ring", { version });
+  const { value: ring, error } = useRing(sample);
   const [chosen, setChosen] = useState(-1);
   const [grouping, setGrouping] = useState<Grouping>("owner");
   const [focused, setFocused] = useState("");
@@ -62,6 +74,7 @@ export function RingView() {
             />
             <NodeList
               nodes={nodes}
+              ring={ring}
               colourOf={(id) => colourOf(groupOf(id))}
               focused={focused}
               onFocus={setFocused}
@@ -100,13 +113,23 @@ function GroupingChoice({ grouping, onChange }: GroupingProps) {
 }
 
 interface NodeListProps {
+  readonly ring: RingSummary;
   readonly nodes: readonly NodeSummary[];
   readonly colourOf: ColourOf;
   readonly focused: string;
   readonly onFocus: (node: string) => void;
 }
 
-function NodeList({ nodes, colourOf, focused, onFocus }: NodeListProps) {
+function NodeList({ ring, nodes, colourOf, focused, onFocus }: NodeListProps) {
+  const received = useMemo(
+    () =>
+      Map.groupBy(
+        ring.partitions.flatMap(({ receiving = [] }) => receiving),
+        (id) => id,
+      ),
+    [ring],
+  );
+  const receivedBy = (id: string): number => received.get(id)?.length ?? 0;
   const copies = nodes.reduce((sum, { partitions }) => sum + partitions, 0);
   const [rows, pages] = usePages(nodes, troubleOf);
   return (
@@ -125,11 +148,19 @@ function NodeList({ nodes, colourOf, focused, onFocus }: NodeListProps) {
               <span>
                 {id} <small>{zoneText(zone)}</small>
               </span>
-              <NodeState state={state} slow={slow} />
+              <NodeState
+                state={
+                  state === "up" && partitions > 0 && receivedBy(id) === partitions
+                    ? "joining"
+                    : state
+                }
+                slow={slow}
+              />
               <span />
               <small>
                 {counted(partitions, "replica")},{" "}
                 {formatPercent(copies === 0 ? 0 : partitions / copies)}
+                {receivedBy(id) > 0 && `; ${receivedBy(id)} not serving yet`}
               </small>
             </button>
           </li>
@@ -144,7 +175,8 @@ function Notes({ q }: { readonly q: number }) {
   const shared = partitionsPerSegment(q);
   return (
     <p class="soft">
-      A red outline: the replica is down. Point at the ring, or move along it with the arrow keys.
+      A red outline: the replica is down. A pale colour: it still receives its data. Point at the
+      ring, or move along it with the arrow keys.
       {shared > 1 &&
         ` Each segment stands for ${shared} partitions, in the colour most of them have.`}
     </p>
@@ -157,7 +189,7 @@ const ROWS_MAX = 1024;
 const PARTITION_COLUMNS: readonly Column<RingPartition>[] = [
   column("Partition", ({ partition }) => partition),
   column("Replicas", ({ owners }) => owners.join(", ")),
-  column("State", ({ state }) => state),
+  column("State", stateOf),
 ];
 const OWNERS_COLUMNS: readonly Column<readonly [string, number]>[] = [
   column("Replicas", ([names]) => names),

@@ -1,11 +1,13 @@
 /** The frame around every view: navigation, which node we look at, whether what we see is live, light or dark. */
 import { useEffect, useRef } from "preact/hooks";
-import { NO_ANSWER, signIn, wantsToken } from "../api.ts";
+import { NO_ANSWER } from "../api.ts";
+import { forgetDrafts } from "../keys/editing.ts";
 import { live, useLive } from "../live/live.ts";
 import { VIEWS, type View } from "../views.ts";
 import { type Place, usePlace } from "./place.ts";
 import { useTheme } from "./theme.ts";
-import { TokenDialog } from "./token-dialog.tsx";
+import { useSession } from "../session/session.ts";
+import { SignIn } from "../session/sign-in.tsx";
 import { counted } from "../parts/format.ts";
 import { Button } from "../parts/button.tsx";
 
@@ -38,12 +40,12 @@ export function Shell() {
       <main id="main" class={`main is-${status}`} tabIndex={-1} ref={main}>
         <Page view={view} place={place} />
       </main>
-      <TokenDialog />
     </>
   );
 }
 
 function Page({ view, place }: { readonly view: View | undefined; readonly place: Place }) {
+  if (useSession().status === "signed-out") return <SignIn />;
   if (view !== undefined) return <view.Page place={place} />;
   return (
     <section class="empty">
@@ -79,22 +81,42 @@ function Header({ current }: { readonly current: string }) {
       </nav>
       <div class="header-end">
         <Pulse />
-        {wantsToken() && (
-          <Button
-            kind="quiet"
-            onClick={() => void signIn().then((isGiven) => isGiven && live.retry())}
-          >
-            Sign in
-          </Button>
-        )}
+        <Holder />
         <ThemeButton />
       </div>
     </header>
   );
 }
 
+function Holder(): preact.JSX.Element | null {
+  const session = useSession();
+  if (session.status !== "signed-in") return null;
+  const { id, roles = [] } = session.holder ?? {};
+  const signOut = (): void => {
+    forgetDrafts();
+    session.signOut();
+  };
+  return (
+    <>
+      <span class="holder" title={`Roles: ${roles.join(", ") || "not known"}`}>
+        Signed in
+        {id !== undefined && (
+          <>
+            {" "}
+            as <strong>{id}</strong>
+          </>
+        )}
+      </span>
+      <Button kind="quiet" onClick={signOut}>
+        Sign out
+      </Button>
+    </>
+  );
+}
+
 function Pulse() {
   const { status, sample } = useLive();
+  if (useSession().status === "signed-out" || status === "limited") return null;
   const words = { connecting: "Connecting", live: "Live", gone: "Not connected" }[status];
   const nodes = status === "live" ? (sample?.nodes ?? []) : [];
   const downCount = nodes.filter(({ state }) => state === "down").length;

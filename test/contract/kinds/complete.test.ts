@@ -27,7 +27,7 @@ const SOURCE = {
 /** Routes and exports that give no client access to keys. life.test.ts has buckets, backups, restores and deletions by prefix. */
 const NOT_ON_KEYS = {
   routes:
-    /^\/(v1\/(buckets|caches|backup|restore|deletions|cluster|admin|links?|openapi\.json)|healthz|readyz|metrics|ui|)(\/|$)/,
+    /^\/(v1\/(buckets|caches|backup|restore|deletions|cluster|admin|links?|token|openapi\.json)|healthz|readyz|metrics|ui|)(\/|$)/,
   exports: [".", "./dev", "./package.json"],
   adapters: ["newest"],
 };

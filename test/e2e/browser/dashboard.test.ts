@@ -32,7 +32,6 @@ const SCREENSHOTS = process.env["HUTCH_SCREENSHOTS"] ?? "";
 /** The pictures show a finer ring than the tests need. */
 const PARTITIONS = SCREENSHOTS === "" ? "16" : "64";
 const LARGE = randomBytes(1536 * 1024);
-const SIBLINGS_TYPE = "application/vnd.hutch.siblings+json";
 
 describeUnless(noBrowser)("the dashboard in a browser", () => {
   let directory: string;
@@ -177,7 +176,7 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     expect([read.status, await read.text()]).toEqual([200, "apples\nmilk"]);
   });
 
-  test("siblings are merged in an editor, and a value that came meanwhile stays beside the result", async () => {
+  test("siblings are merged in an editor, and a value that came meanwhile is not replaced", async () => {
     await makeConflict("list", "a\nb", "a\nc");
     await go(keyOf("demo", "list"));
     await panel().getByRole("button", { name: "Keep all, merged in an editor" }).click();
@@ -188,15 +187,12 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     const other = { "X-Causal-Context": before };
     expect((await put(cluster.key(0, "demo", "list"), "elsewhere", other)).status).toBe(204);
     await panel().getByRole("button", { name: "Save" }).click();
-    // The page has shown two siblings before the write too.
-    await panel().getByText("Saved: ").waitFor();
-    await panel().getByRole("article").getByText("elsewhere").waitFor();
-    await panel().getByText("2 siblings.").waitFor();
-    const read = await fetch(cluster.key(2, "demo", "list"), {
-      headers: { Accept: SIBLINGS_TYPE },
-    });
-    const { siblings } = (await read.json()) as { siblings: { value: string }[] };
-    expect(siblings.map((each) => each.value).sort()).toEqual(["a\nc\nb", "elsewhere"]);
+    await panel().getByText("The key has changed or expired").waitFor();
+    await panel().locator("pre", { hasText: "elsewhere" }).waitFor();
+    expect(await value.inputValue()).toBe("a\nc\nb");
+    const read = await fetch(cluster.key(2, "demo", "list"));
+    expect([read.status, await read.text()]).toEqual([200, "elsewhere"]);
+    expect(watched.troubles.splice(0)).toEqual([expect.stringContaining("status of 412")]);
   });
 
   test("a value is edited with its type and metadata kept, and deleted after a question", async () => {
@@ -739,7 +735,7 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
       await own.page.keyboard.press("Enter");
       await own.page.getByLabel("Value", { exact: true }).getByText("seen").waitFor();
       await own.page.locator(".pulse.is-live").waitFor();
-      expect(await own.page.getByRole("dialog").count()).toBe(0);
+      expect(await own.page.getByLabel("Token").count()).toBe(0);
       expect(await own.page.evaluate<string>("document.cookie + localStorage.length")).toBe("0");
 
       const bucket = `${node.url}/v1/buckets/demo`;

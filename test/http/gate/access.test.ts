@@ -250,6 +250,16 @@ describe("places", () => {
     expect(await statusOf(send("POST /v1/kv/users", "v", all))).toBe(201);
   });
 
+  test("a token is told its own name, roles and scopes, and nothing else", async () => {
+    const scopes = [{ bucket: "users", prefix: "eu/" }];
+    const { send } = guarded([entry("app", ["read"], { scopes }), entry("ops", ["admin"])]);
+    const holderOf = async (id: string) =>
+      jsonOf(await send("GET /v1/token", null, bearer(tokenOf(id))));
+    expect(await holderOf("app")).toEqual({ id: "app", roles: ["read"], scopes });
+    expect(await holderOf("ops")).toEqual({ id: "ops", roles: ["admin"] });
+    await problemOf(await send("GET /v1/token"), 401, "unauthenticated");
+  });
+
   test("a route that does not look at places lets nobody in who has some only", async () => {
     const open = ROUTES.filter((route) => accessRuleOf(route).checksScopes)
       .filter(({ path, role }) => !path.includes("{bucket}") && role !== "none")
@@ -266,6 +276,7 @@ describe("places", () => {
       "/v1/cluster/layout",
       "/v1/cluster/scale",
       "/v1/cluster/transfer",
+      "/v1/token",
       "/v1/links",
       "/metrics",
     ]);

@@ -17,6 +17,7 @@ import type {
   HeldForNode,
   KeyRoute,
   NodeSummary,
+  RingPartition,
   RingSummary,
 } from "../../../administration/reports.ts";
 import { type LayoutMember, ownersOf } from "../../../ring/layout.ts";
@@ -128,6 +129,7 @@ export class ClusterReport {
       partition,
       owners: ownersOf(view.layout, partition).map((id) => view.nameOf(id)),
       state: isServing[partition] === true ? "serving" : "syncing",
+      ...receiversOf(view, partition),
     }));
     return { layoutVersion: version, q, partitions };
   }
@@ -321,6 +323,13 @@ function partitionStates(view: ClusterView): boolean[] {
       if (isServing[owners[index]!] !== true) states[Math.floor(index / n)] = false;
   }
   return states;
+}
+
+function receiversOf(view: ClusterView, partition: number): Pick<RingPartition, "receiving"> {
+  if (view.readLayout === view.layout) return {};
+  const read = ownersOf(view.readLayout, partition);
+  const added = ownersOf(view.layout, partition).filter((id) => !read.includes(id));
+  return added.length === 0 ? {} : { receiving: added.map((id) => view.nameOf(id)) };
 }
 
 /** The node serves, and has not been declared lost. */
