@@ -25,6 +25,7 @@ const COLUMNS = [
   "meta",
   "ttl",
   "expiresAt",
+  "ifMatch",
 ] as const;
 
 export type Column = (typeof COLUMNS)[number];

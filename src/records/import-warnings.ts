@@ -15,6 +15,8 @@ export class ImportWarnings {
   ignoredTtlCount = 0;
   hasIndexColumn = false;
   isBulkGet = false;
+  /** The line of a table's last row, if that lacks both cells and a line end. */
+  cutLine: number | undefined = undefined;
   readonly copyText: CopyTextSigns = new CopyTextSigns();
   /** For each position in a composite key, the number of digits before the point of its first number. */
   readonly #digitCounts: number[] = [];
@@ -59,6 +61,11 @@ export class ImportWarnings {
       );
     if (this.hasIndexColumn)
       texts.push("skipped the first column, which has no name; name it in the heading to keep it");
+    if (this.cutLine !== undefined)
+      texts.push(
+        `the last row, at line ${this.cutLine}, has fewer cells than the heading and no line end; ` +
+          "if the file was cut off, import the whole file",
+      );
     if (this.copyText.isLikely)
       texts.push(
         "if this is the text format of PostgreSQL or MySQL, its backslashes or quotes were misread; " +

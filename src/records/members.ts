@@ -8,7 +8,7 @@
  *   {"key":"a","flags":0,"value":"MQ=="}                                                of another store
  *
  * A value that is not a string is stored verbatim, digit for digit, as `application/json`. `null`
- * means that a member was not given.
+ * means that a member was not given, except in `ifMatch`: a condition must not vanish that way.
  */
 import { HutchError, type RestCode, attempt } from "../base/errors.ts";
 import { keyInText } from "./failed-key.ts";
@@ -35,6 +35,8 @@ export type Members = {
   record?: string;
   /** The JSON of a CRDT update. */
   patch?: string;
+  /** `*`, or the ETags of the versions that the write may replace. */
+  ifMatch?: string;
 };
 
 /** The other members of a listing, which are not needed to write the key again. */
@@ -59,7 +61,8 @@ export function* memberSteps(json: string): Steps<Members> {
     );
   const members: Members = {};
   for (const [name, text] of texts) {
-    if ((text === "null" && name !== "value") || (isListed && OF_LISTINGS.includes(name))) continue;
+    const isOmitted = text === "null" && name !== "value" && name !== "ifMatch";
+    if (isOmitted || (isListed && OF_LISTINGS.includes(name))) continue;
     const isString = text.startsWith('"');
     const string = isString ? (shortString(text) ?? (yield* longString(text))) : undefined;
     if (!take(members, name, text, string)) throw unknownField(name, [...texts.keys()]);
@@ -73,6 +76,8 @@ export function* memberSteps(json: string): Steps<Members> {
   const lost = "record" in members ? OF_VALUES.find((name) => name in members) : undefined;
   if (lost !== undefined)
     throw refusal("bad-request", `"${lost}" cannot change the record of an export; remove it`);
+  if ("record" in members && "ifMatch" in members)
+    throw refusal("bad-request", '"ifMatch" needs a value or a patch, not the record of an export');
   if (isListed && !hasValue) throw refusal("bad-request", whyNoValue(texts.get("siblings")));
   return members;
 }
@@ -121,6 +126,7 @@ function take(members: Members, name: string, text: string, string: string | und
     case "contentType":
     case "contentEncoding":
     case "expiresAt":
+    case "ifMatch":
       if (string === undefined)
         throw refusal("bad-request", `"${name}" is ${text.slice(0, SHOWN_MAX)}: want a text`);
       members[name] = string;

@@ -160,9 +160,14 @@ export class TableRows implements RowReader {
         return start;
       }
       const raw = block.subarray(start, end);
-      this.#options.warnings?.copyText.see(raw, records.heading, this.#options.escape);
+      const { warnings, escape } = this.#options;
+      warnings?.copyText.see(raw, records.heading, escape);
       const row = records.rowOf(this.#line, cells, raw);
       if (row !== undefined) rows.push(row);
+      // Only the last block can end inside a line.
+      const isUnended = end === block.length && !isLineEnd(block[end - 1]);
+      if (warnings && row && isUnended && cells.length < records.heading.names.length)
+        warnings.cutLine = row.line;
       this.#line += lineEnds(block, start, end);
       at = end;
     }

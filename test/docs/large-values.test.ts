@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { withDirectory } from "../harness/node-process.ts";
 import { blocksOf, pageText } from "../harness/pages.ts";
-import { testUnless } from "../harness/skips.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
 import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 const CLUSTER = `
@@ -15,7 +15,7 @@ hutch: a cluster of 3 nodes is running
 \`\`\`
 `;
 
-testUnless(WHY_NO_WALK)("docs/large-values.md and docs/modelling.md", async () => {
+testUnless(WHY_NO_WALK || lacking("jq"))("docs/large-values.md and docs/modelling.md", async () => {
   await withDirectory(async (directory) => {
     const film = Buffer.alloc(3_000_000, "The film. ");
     writeFileSync(join(directory, "film.mp4"), film);

@@ -63,6 +63,7 @@ export const FOR_TESTS = {
   fish: { sources: [debian("fish")] },
   haproxy: { sources: [unpacked("haproxy")], trial: ["-v"] },
   ip: { sources: [debian("iproute2")] },
+  jq: { sources: [debian("jq")] },
   kubectl: { sources: [conda("kubernetes-client=1.34")] },
   libfaketime: {
     sources: [debian("libfaketime")],

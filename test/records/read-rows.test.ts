@@ -101,6 +101,26 @@ test.each([
   expect(warnings.texts()).toEqual([expect.stringContaining("skipped the first column")]);
 });
 
+test.each([
+  ["id,name,city\n1,Ann,Oslo\n2,Bo", {}, 3],
+  ['id,name,city\r\n1,"A\nnn",Oslo\r\n2', {}, 4],
+  ["id\tname\tcity\n2\tBo", { escape: "backslash" }, 2],
+  ["key,value,ttl\na,1", { keyField: "" }, 2],
+  ["id,name,city\n1,Ann\n2,Bob\n", {}, 0],
+  ["id,name,city\r2,Bob\r", {}, 0],
+  ["id,name,city\n1,Ann\n2,Bob,", {}, 0],
+  ["id,name,city\n1,Ann,Oslo\n ", {}, 0],
+])("a table that may end inside its last row: %j", async (text, options, line) => {
+  const bytes = bytesOf(text);
+  for (let at = 0; at <= bytes.length; at++) {
+    const warnings = new ImportWarnings(0);
+    const parts = [bytes.subarray(0, at), bytes.subarray(at)];
+    expect((await read(parts, { keyField: "id", ...options, warnings })).join()).not.toContain("!");
+    const wanted = line === 0 ? [] : [expect.stringContaining(`the last row, at line ${line},`)];
+    expect(warnings.texts()).toEqual(wanted);
+  }
+});
+
 test("a title above the heading is named as the cause of its rows' failures", async () => {
   const rows = readRows(pieces(bytesOf("People,\nid,name\n")), { keyField: "id" });
   const [row] = (await Array.fromAsync(rows)).flat();

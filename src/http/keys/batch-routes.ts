@@ -19,6 +19,7 @@ import { HutchError, attempt } from "../../base/errors.ts";
 import {
   DEFAULT_EXPIRY,
   type Expiry,
+  type Condition,
   NO_CONDITION,
   type ReadResult,
   type WriteRequest,
@@ -221,10 +222,7 @@ function operationOf(
     contentType: checkContentType(input.contentType ?? ""),
     context: checkContextLength(input.context ?? "", services.limits.contextBytesMax),
     expiry: expiryOf(exchange, input, defaultExpiry),
-    condition:
-      input.ifMatch === undefined
-        ? NO_CONDITION
-        : ({ kind: "if-match", etags: parseEtags(input.ifMatch, false) } as const),
+    condition: conditionOf(input),
     idempotencyKey,
     isFirstAttempt: idempotencyKey !== "" && exchange.head.isFirstAttempt,
     session: sessionOf(exchange),
@@ -237,6 +235,11 @@ function operationOf(
   if (input.op === "get") return { bucket, key, write: undefined };
   const write = { ...emptyWrite(input.op, consistency, timeoutOf(exchange)), ...members };
   return { bucket, key, write: observed(exchange, write) };
+}
+
+export function conditionOf({ ifMatch }: Pick<OperationInput, "ifMatch">): Condition {
+  if (ifMatch === undefined) return NO_CONDITION;
+  return { kind: "if-match", etags: parseEtags(ifMatch, false) };
 }
 
 /** A patch does not take the expiry of the batch, which would end a counter that others share. */

@@ -38,7 +38,7 @@ import { type RowOptions, readRows, requestKeys } from "../../records/read-rows.
 import type { Row } from "../../records/row.ts";
 import { mediaTypeOf, requireType } from "../text/accept.ts";
 import { type HeaderBlock, jsonAnswer } from "../exchange/answers.ts";
-import { bytesOf } from "./batch-routes.ts";
+import { bytesOf, conditionOf } from "./batch-routes.ts";
 import { ClientAborted } from "../request/body-reader.ts";
 import { PATIENCE_SECONDS } from "../request/large-answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
@@ -401,6 +401,7 @@ class Import {
       ...emptyWrite(isChange ? "patch" : "put", this.#consistency, this.#timeoutMs),
       value,
       idempotencyKey,
+      condition: conditionOf(members),
       contentType: checkContentType(members.contentType ?? ""),
       contentEncoding: checkContentEncoding(members.contentEncoding ?? ""),
       meta: checkMetadata(metadataOf(members.meta), limits.metadataBytesMax),
@@ -417,7 +418,9 @@ class Import {
       const write = isFirst && attempt === 1 ? { ...request, isFirstAttempt: true } : request;
       return (await kv.keys.write(this.#bucket, key, write)).state.conflictDropped;
     };
-    return { key, run, isIdempotent: !isChange && this.#properties.blindPut !== "sibling" };
+    // The retry of a conditional write would be refused because of its own first attempt.
+    const isPlain = !isChange && members.ifMatch === undefined;
+    return { key, run, isIdempotent: isPlain && this.#properties.blindPut !== "sibling" };
   }
 
   /** The keys of a dump count as Redis writes. A read-only bucket refuses them, and so keeps its kind. */
@@ -498,5 +501,6 @@ function expiryOf({ ttl, expiresAt }: Members, nowMs: number): Expiry | undefine
 
 function metadataOf(meta: Readonly<Record<string, string>> | undefined): Metadata {
   if (meta === undefined) return NO_METADATA;
-  return Object.entries(meta).map(([name, value]) => [name.toLowerCase(), value]);
+  // Of two names that differ only in case, the later one wins.
+  return [...new Map(Object.entries(meta).map(([name, value]) => [name.toLowerCase(), value]))];
 }
