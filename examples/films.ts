@@ -38,10 +38,13 @@ export function filmsApp(hutch: HutchClient): Hono {
       "Content-Type": contentType,
       ETag: etag,
     };
-    if (part === null) return new Response(stream, { headers });
+    // Hono drops the body of a HEAD unread, which would hold one of the node's transfers.
+    if (c.req.method === "HEAD") await stream.cancel();
+    const body = c.req.method === "HEAD" ? null : stream;
+    if (part === null) return new Response(body, { headers });
     const end = Math.min(last ?? Infinity, sizeBytes - 1);
     const place = { "Content-Range": `bytes ${first}-${end}/${sizeBytes}` };
-    return new Response(stream, { status: 206, headers: { ...headers, ...place } });
+    return new Response(body, { status: 206, headers: { ...headers, ...place } });
   });
 
   app.onError((error) => {

@@ -16,6 +16,9 @@ export function avatar(hutch: HutchClient) {
     .get("/", async (c) => {
       const image = await hutch.bucket("avatars").download(c.var.id);
       if (image === undefined) return c.body(null, 204);
-      return c.body(image.stream, 200, { "Content-Type": image.contentType });
+      const headers = { "Content-Type": image.contentType };
+      if (c.req.method !== "HEAD") return c.body(image.stream, 200, headers);
+      await image.stream.cancel(); // Hono would drop it unread
+      return c.body(null, 200, headers);
     });
 }

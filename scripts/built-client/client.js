@@ -207,6 +207,14 @@ async function collected(stream) {
   return new Uint8Array(await new Response(stream).arrayBuffer());
 }
 
+// src/client/values/any-value.ts
+function classOf(value) {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
+function lacksText(value) {
+  return typeof value !== "string" && (!value?.toString || String(value).includes("[object "));
+}
+
 // src/base/text/lost-options.ts
 var EXPIRY = /^(?:[ep]x(?:at)?$|(?:default|keep)?ttl|expir|maxage$)/;
 var WRITES = ["store", "delete", "purge"];
@@ -321,7 +329,7 @@ function checkOptions(options, owner, platform, hasResolver = false) {
     return;
   for (const name in options) {
     if (name === "metadata")
-      warnOfLostMetadata(Reflect.get(options, name), platform);
+      checkMetadata(Reflect.get(options, name), platform);
     if (known.includes(name) || Reflect.get(options, name) === undefined)
       continue;
     if ("kind" in options && ENTRY.includes(name))
@@ -338,10 +346,17 @@ function refuse(mistake) {
   if (mistake !== "")
     throw new RequestError("bad-request", mistake);
 }
-function warnOfLostMetadata(metadata, platform) {
-  for (const [name, value] of Object.entries(metadata ?? {}))
-    if (typeof value !== "string" && (!value?.toString || String(value).includes("[object ")))
+function checkMetadata(metadata, platform) {
+  if (!metadata)
+    return;
+  if (Symbol.iterator in Object(metadata))
+    refuse(`Cannot use this ${classOf(metadata)} as metadata: want a plain object`);
+  for (const [name, value] of Object.entries(metadata)) {
+    if (/[A-Z]/.test(name))
+      platform.warn?.(`the metadata "${name}" is read back in lower case`);
+    if (lacksText(value))
       platform.warn?.(`the metadata "${name}" is no string, and will not be read back as it is; use JSON.stringify, or omit it`);
+  }
 }
 
 // src/client/values/arguments.ts
@@ -363,9 +378,6 @@ function takeOptions(options) {
     taken["range"] = [...range];
   return taken;
 }
-function classOf(value) {
-  return Object.prototype.toString.call(value).slice(8, -1);
-}
 function takeBytes(value) {
   if (ArrayBuffer.isView(value))
     return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
@@ -373,10 +385,9 @@ function takeBytes(value) {
   return isBuffer ? new Uint8Array(value).slice() : undefined;
 }
 async function takeBody(body) {
-  if (Array.isArray(body) || body?.constructor === Object && !(Symbol.asyncIterator in Object(body)))
-    throw new ValueError("Cannot write an array or an object as bytes; use the codec json()");
-  if (/^(?:Map|Set|Response|Generator|.* Iterator)$/.test(classOf(body)))
-    throw new ValueError(`Cannot write this ${classOf(body)} as bytes: its contents would be lost`);
+  const isRead = ArrayBuffer.isView(body) || /(?:Buffer|Blob|File|FormData|ReadableStream)$/.test(classOf(body)) || Symbol.asyncIterator in Object(body);
+  if (!isRead && (Array.isArray(body) || lacksText(body ?? "")))
+    throw new ValueError(`Cannot write this ${classOf(body)} as bytes: its contents would be lost; write it as JSON`);
   try {
     return takeBytes(body) ?? new Uint8Array(await new Response(body).arrayBuffer());
   } catch (cause) {
@@ -474,16 +485,22 @@ function isOpaqueBytes(codec, value) {
   return codec.encode === encodeJson && OPAQUE_BYTES.test(classOf(value));
 }
 var OPAQUE_BYTES = /^(?:Blob|File|DataView|(?:Shared)?ArrayBuffer)$/;
-function lossRemedy(value, encoded) {
-  if (typeof value !== "object" || value === null || "toJSON" in value)
+function lossRemedy(value) {
+  if (typeof value !== "object" || value === null)
     return "";
   if ("then" in value && typeof value.then === "function")
     return "await it first";
-  if (Symbol.asyncIterator in value && (("pipe" in value) || encoded === "{}"))
+  if (Symbol.asyncIterator in value && (("pipe" in value) || JSON.stringify(value) === "{}"))
     return "use upload() for a stream";
-  if (encoded !== "{}" || classOf(value) === "Object")
+  if (/^(?:Object|Array)$/.test(classOf(value)) || JSON.stringify(value) !== "{}")
     return "";
   return OPAQUE_BYTES.test(classOf(value)) ? "use the codec bytes()" : "convert it to an object or an array";
+}
+function expectKept(name, value) {
+  const remedy = lossRemedy(value);
+  if (remedy === "")
+    return value;
+  throw new ValueError(`Cannot write this ${classOf(value)}${name && ` in "${name}"`} as JSON: its contents would be lost; ${remedy}`);
 }
 function encodeJson(value) {
   let encoded;
@@ -494,10 +511,11 @@ function encodeJson(value) {
   }
   if (encoded === undefined)
     throw new ValueError(`Cannot write the value as JSON: JSON has no ${typeof value}`);
-  const remedy = lossRemedy(value, encoded);
-  if (remedy === "")
-    return encoded;
-  throw new ValueError(`Cannot write this ${classOf(value)} as JSON: its contents would be lost; ${remedy}`);
+  if (encoded.includes("{}"))
+    JSON.stringify(value, expectKept);
+  else if (!Object(value).toJSON)
+    expectKept("", value);
+  return encoded;
 }
 function decodeJson(value) {
   const encoded = textIn(value, "JSON").replace(/^\ufeff/, "");
@@ -538,8 +556,8 @@ function etagIn(headers) {
   return (headers.get("ETag") ?? "").replace(/^W\/|-(?:gzip|deflate|br|zstd)(?="$)/g, "");
 }
 function storedEncodingIn(headers) {
-  const encoding = headers.get("Content-Encoding");
-  return encoding !== null && headers.get("ETag") === etagIn(headers) ? encoding : undefined;
+  const isUntouched = headers.get("ETag") === etagIn(headers) && !/accept-encoding/i.test(headers.get("Vary") ?? "");
+  return headers.get("X-Stored-Encoding") ?? (isUntouched && headers.get("Content-Encoding") || undefined);
 }
 function ifVersion({ key, etag, context }, isExact = false) {
   if (etag !== "")
@@ -681,7 +699,7 @@ function writeHeaders(options) {
       throw unsendable(`metadata name ${JSON.stringify(name)}`, "letters, digits and hyphens");
     if (CONTROL.test(value))
       throw unsendable(`metadata "${name}"`, "no line break or other control character");
-    headers[`X-Meta-${name}`] = headerOfText(typeof value === "object" ? value : value.toString());
+    headers[`X-Meta-${name.toLowerCase()}`] = headerOfText(value);
   }
   return headers;
 }
@@ -1008,7 +1026,7 @@ async function batchBodies(bucket, operations, codec) {
   const encoding = operations.map(async (given) => {
     const operation = { ...given, key: batchKey(given.key) };
     if (operation.op !== "put")
-      return JSON.stringify({ bucket, ...operation });
+      return encodeJson({ bucket, ...operation });
     const { value, ...others } = operation;
     const encoded = await encodedBy(codec, value);
     return typeof encoded === "string" ? { bucket, ...others, value: encoded } : { bucket, ...others, valueB64: toBase64url(encoded) };
@@ -1317,7 +1335,7 @@ var AWAY = [
 ];
 function notSentError(running, node) {
   const { method, path } = running.request;
-  const error = new RequestError(node?.health.state === "down" ? "node-unreachable" : "overloaded", `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time`, { retry: "safe" });
+  const error = new RequestError(node?.health.state === "down" ? "node-unreachable" : "overloaded", `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time${running.refusal}`, { retry: "safe" });
   return finalError(running, error);
 }
 function tooLateError({ request }) {
@@ -1326,6 +1344,13 @@ function tooLateError({ request }) {
 function timeoutError({ request, call }, budgetMs) {
   const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
   return call.isWrite ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" }) : new RequestError("read-timeout", detail, { retry: "safe" });
+}
+function withRefusal(running, error) {
+  const { code, message, cause } = error;
+  if (code === "read-timeout" || code === "write-indeterminate")
+    return running.refusal ? new RequestError(code, message + running.refusal, { ...error, cause }) : error;
+  running.refusal = `; an earlier attempt got: ${message}`;
+  return error;
 }
 function asRequestError(thrown, running, url) {
   if (thrown instanceof RequestError)
@@ -2894,7 +2919,7 @@ class Bucket {
     options = this.#callOptions(options, "patch");
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
-    const body = JSON.stringify(change);
+    const body = encodeJson(change);
     const [path, hasNewKey] = [keyPath(this.name, key), !options.idempotencyKey];
     const request = { method: "PATCH", path, headers, body, hasNewKey };
     const send = async (turn) => {
@@ -4214,6 +4239,8 @@ class Turn {
 
 // src/client/operations/download.ts
 var SILENT_MS2 = 1e4;
+var UNREAD_MS_MAX = 5000;
+var SLOTLESS_BYTES_MAX = 1024 * 1024;
 var PAUSE_MS_MIN2 = 100;
 var PAUSE_MS_MAX2 = 5000;
 var FAILURES_MAX = 8;
@@ -4275,16 +4302,20 @@ class Incoming {
     this.#end = isEncoded ? Infinity : Math.min(end, last + 1);
     this.#start = this.#place = Math.min(first, this.#end);
     this.#answer = new OpenAnswer(response, this.#place - start);
-    this.stream = this.#asStream();
+    this.stream = this.#asStream(end - start > SLOTLESS_BYTES_MAX && headers.has("ETag"));
   }
-  #asStream() {
+  #asStream(mayPause) {
     const { signal } = this.#options;
+    const { alarm } = this.#transport.options.platform;
+    const pauseLater = () => mayPause && (this.#end < Infinity || this.#place === 0) ? alarm(UNREAD_MS_MAX, () => this.#closeAnswer()) : undefined;
+    let stopAlarm = pauseLater();
     let stopListening = () => {
       return;
     };
     const end = () => {
       this.#isOpen = false;
-      this.#answer?.cancel();
+      this.#closeAnswer();
+      stopAlarm?.();
       stopListening();
     };
     return new ReadableStream({
@@ -4295,10 +4326,12 @@ class Incoming {
         });
       },
       pull: async (controller) => {
+        stopAlarm?.();
         try {
           const piece = await this.#next();
           if (!this.#isOpen)
             return;
+          stopAlarm = pauseLater();
           if (piece !== undefined)
             return controller.enqueue(piece);
           end();
@@ -4312,6 +4345,10 @@ class Incoming {
       },
       cancel: end
     }, { highWaterMark: 0 });
+  }
+  #closeAnswer() {
+    this.#answer?.cancel();
+    this.#answer = undefined;
   }
   async #next() {
     const piece = await this.#read();
@@ -4346,11 +4383,9 @@ class Incoming {
   }
   async #afterFailure(thrown) {
     const { platform, pool } = this.#transport.options;
-    if (this.#answer !== undefined) {
-      this.#answer.cancel();
+    if (this.#answer !== undefined)
       pool.brokeOff(this.#answer.node, platform.nowMs());
-      this.#answer = undefined;
-    }
+    this.#closeAnswer();
     const isHopeless = this.#end === Infinity || ++this.#failures > FAILURES_MAX;
     if (!isAwayOrBusy(thrown))
       throw thrown;
@@ -4362,7 +4397,7 @@ class Incoming {
   }
   async #rest() {
     const etag = this.headers.get("ETag") ?? "";
-    const range = `bytes=${this.#place}-${this.#end - 1}`;
+    const range = `bytes=${this.#place}-${this.#end < Infinity ? this.#end - 1 : ""}`;
     const response = await this.#open({ Range: range, "If-Range": etag });
     const answer = new OpenAnswer(response, this.#place - placeOf(response, this.#place).start);
     if (isValue(response) && response.headers.get("ETag") === etag)
@@ -4472,7 +4507,8 @@ class Calls {
   download(bucket, key, options) {
     const path = keyPath(bucket, key);
     const query = { dot: options.dot };
-    const open = (headers) => {
+    const open = (range) => {
+      const headers = { ...range, "Accept-Encoding": "identity" };
       const request = { method: "GET", path, query, headers };
       return typeof key === "string" ? this.key(bucket, key, request, options, readBegun) : this.any(request, false, options, readBegun);
     };
@@ -4946,7 +4982,7 @@ class Transport {
     const { call, clock, tried, outgoing } = running;
     if (call.signal?.aborted || endsPrerender(thrown))
       throw thrown;
-    const error = asRequestError(thrown, running, node.url);
+    const error = withRefusal(running, asRequestError(thrown, running, node.url));
     if (call.hasFallback && error.code === "unavailable")
       throw finalError(running, error);
     const failure = failureOf(error, call.isWrite);
@@ -5032,6 +5068,7 @@ function runningOf(request, call, options) {
     tried: [],
     failures: [],
     remedy: "",
+    refusal: "",
     isHurried: false,
     hasLostBatch: false,
     mayBeResent: false,

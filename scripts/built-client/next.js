@@ -70,7 +70,7 @@ function newest(siblings) {
   return siblings.reduce((a, b) => b.hlc > a.hlc ? b : a);
 }
 function plainBucket(client, name) {
-  const codec = { ...bytes(), encode: (value) => value };
+  const codec = bytes();
   return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
 }
 

@@ -1,5 +1,9 @@
 // src/adapters/unstorage.ts
-import { HutchClient } from "./client.js";
+import {
+  HutchClient,
+  RequestError as RequestError2,
+  SiblingsError
+} from "./client.js";
 
 // src/base/text/repeat-advice.ts
 var REPEAT_ADVICE = "; repeat the same call with { idempotencyKey: error.idempotencyKey }, " + "at most nine minutes after the first call";
@@ -12,14 +16,6 @@ function throwWithoutAdvice(thrown) {
   throw withoutAdvice(thrown);
 }
 
-// src/base/bytes.ts
-var utf8Encoder = new TextEncoder;
-var utf8DecoderStrict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-var EMPTY_BYTES = new Uint8Array(0);
-function utf8(text) {
-  return utf8Encoder.encode(text);
-}
-
 // src/adapters/newest.ts
 import { bytes } from "./client.js";
 function newest(siblings) {
@@ -27,7 +23,7 @@ function newest(siblings) {
 }
 var KEEP_SIBLINGS = { writeBack: false };
 function plainBucket(client, name) {
-  const codec = { ...bytes(), encode: (value) => value };
+  const codec = bytes();
   return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
 }
 
@@ -81,31 +77,30 @@ var BATCH_KEYS_MAX = 1000;
 var decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 function hutchDriver(options) {
   const { client: given, bucket: name = "cache", separator = "/", ...others } = options;
+  if (Reflect.get(others, "base"))
+    throw new RequestError2("bad-request", 'Cannot obey the option "base" of the driver: remove it, and give each mount its own "bucket"; ' + `the keys that are stored so far stay in bucket "${name}"`);
   refuseLostOptions(others, ["ttl"], "handle", "the driver");
   const ofClient = { urls: [], ...others, ttl: undefined, driver: undefined };
   const client = given ?? new HutchClient(ofClient);
   const bucket = plainBucket(client, name);
   const pathOf = (key) => key.replaceAll(":", separator);
-  const put = async (key, value, item = {}) => {
+  const put = async (key, value, item) => {
     refuseLostOptions(item, ["ttl"], "store", "setItem()");
-    const ttl = item.ttl ?? options.ttl;
+    const ttl = item?.ttl ?? options.ttl;
     await bucket.put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl }).catch(throwWithoutAdvice);
   };
   return {
     name: "hutch",
     options,
     getInstance: () => client,
-    hasItem: (key) => bucket.has(pathOf(key)),
+    hasItem: (key) => hasValue(bucket, pathOf(key)),
     async getItem(key) {
       const value = await bucket.get(pathOf(key), KEEP_SIBLINGS);
       return value === undefined ? null : decoder.decode(value);
     },
     getItemRaw: async (key) => await bucket.get(pathOf(key), KEEP_SIBLINGS) ?? null,
-    setItem: (key, value, item) => put(key, utf8(value), item),
-    async setItemRaw(key, value, item) {
-      const reading = new Response(value).arrayBuffer();
-      await put(key, reading.then((buffer) => new Uint8Array(buffer)), item ?? {});
-    },
+    setItem: put,
+    setItemRaw: put,
     async removeItem(key, item) {
       refuseLostOptions(item, [], "delete", "removeItem()");
       await bucket.delete(pathOf(key), { context: "" }).catch(throwWithoutAdvice);
@@ -113,8 +108,9 @@ function hutchDriver(options) {
     async getKeys(base = "", range) {
       refuseLostOptions(range, [], "select", "getKeys()");
       const keys = [];
-      for await (const key of bucket.keys({ prefix: pathOf(base) }))
-        keys.push(key.replaceAll(separator, ":"));
+      for await (const { key, siblingCount } of listedBelow(bucket, pathOf(base)))
+        if (siblingCount <= 1 || await hasValue(bucket, key))
+          keys.push(key.replaceAll(separator, ":"));
       return keys;
     },
     async clear(base = "", range) {
@@ -129,6 +125,27 @@ function hutchDriver(options) {
       await deleteAll(bucket, keys);
     }
   };
+}
+async function hasValue(bucket, key) {
+  try {
+    const found = await bucket.download(key);
+    await found?.stream.cancel();
+    return found !== undefined;
+  } catch (thrown) {
+    if (thrown instanceof SiblingsError)
+      return !newest(thrown.siblings).isDeleted;
+    throw thrown;
+  }
+}
+async function* listedBelow(bucket, prefix) {
+  let cursor = "";
+  do {
+    const page = await bucket.list({ prefix, cursor });
+    if (page.isPartial)
+      return yield* bucket.entries({ prefix, cursor });
+    yield* page.keys;
+    cursor = page.cursor;
+  } while (cursor !== "");
 }
 async function deleteAll(bucket, keys) {
   if (keys.length === 0)

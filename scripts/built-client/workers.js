@@ -1,5 +1,5 @@
 // src/adapters/workers/kv-namespace.ts
-import { RequestError as RequestError2 } from "./client.js";
+import { json, RequestError as RequestError2 } from "./client.js";
 
 // src/base/text/repeat-advice.ts
 var REPEAT_ADVICE = "; repeat the same call with { idempotencyKey: error.idempotencyKey }, " + "at most nine minutes after the first call";
@@ -62,7 +62,7 @@ function newest(siblings) {
 }
 var KEEP_SIBLINGS = { writeBack: false };
 function plainBucket(client, name) {
-  const codec = { ...bytes(), encode: (value) => value };
+  const codec = bytes();
   return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
 }
 
@@ -130,6 +130,7 @@ class KvNamespace {
   #bucket;
   #usesCacheTtl;
   constructor(client, bucket, options = {}) {
+    refuseLostOptions(options, [], "handle", "the KV namespace");
     this.#usesCacheTtl = options.cacheTtl === true;
     this.#bucket = plainBucket(client, bucket);
   }
@@ -146,7 +147,7 @@ class KvNamespace {
     const { expirationTtl: ttl, expiration, metadata } = options;
     checkKey("PUT", key);
     refuseLostOptions(options, ["expirationTtl", "expiration"], "store", "KV put()");
-    const storedMetadata = metadata === undefined || metadata === null ? undefined : { [METADATA]: JSON.stringify(metadata) };
+    const storedMetadata = metadata === undefined || metadata === null ? undefined : { [METADATA]: json().encode(metadata) };
     const expiresAt = expiration === undefined || ttl !== undefined ? undefined : instantOf(expiration);
     await asKv("PUT", () => this.#bucket.put(key, bytesOf(value), {
       context: "",
@@ -256,8 +257,12 @@ function metadataOf({ metadata }) {
   }
 }
 async function bytesOf(value) {
+  if (typeof value === "string") {
+    checkLength(utf8(value).length);
+    return value;
+  }
   const isStream = value instanceof ReadableStream;
-  if (!isStream && typeof value !== "string" && !(value instanceof ArrayBuffer) && !ArrayBuffer.isView(value))
+  if (!isStream && !(value instanceof ArrayBuffer) && !ArrayBuffer.isView(value))
     throw new TypeError(`Cannot put a value of type ${typeof value}: want a string, an ArrayBuffer, a view of one, or a ReadableStream`);
   const body = isStream ? value.pipeThrough(limited()) : value;
   const stored = await new Response(body).arrayBuffer();

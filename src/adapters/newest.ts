@@ -1,6 +1,6 @@
 /** Code that was written for other stores does not handle siblings, so the last write wins. */
 
-import { type Bucket, bytes, type HutchClient, type Sibling } from "../client/index.ts";
+import { type Bucket, bytes, type Codec, type HutchClient, type Sibling } from "../client/index.ts";
 
 export function newest<Value>(siblings: readonly Sibling<Value>[]): Sibling<Value> {
   return siblings.reduce((a, b) => (b.hlc > a.hlc ? b : a));
@@ -9,11 +9,14 @@ export function newest<Value>(siblings: readonly Sibling<Value>[]): Sibling<Valu
 /** For reads: the older siblings stay, so that a read deletes nothing. The next write replaces them. */
 export const KEEP_SIBLINGS = { writeBack: false } as const;
 
-/** A value may be a promise, so that a write takes its place among the writes of its key before its bytes are read. */
-export type PlainBucket = Bucket<Uint8Array, Uint8Array | Promise<Uint8Array>>;
+/**
+ * The client turns any body of a response into bytes, or throws. A value may be a promise, so that a write takes its
+ * place among the writes of its key before its bytes are read.
+ */
+export type PlainBucket = Bucket<Uint8Array, unknown>;
 
 /** A bucket of bytes in which each key resolves to its newest value. */
 export function plainBucket(client: HutchClient, name: string): PlainBucket {
-  const codec = { ...bytes(), encode: (value: Uint8Array | Promise<Uint8Array>) => value };
+  const codec: Codec<Uint8Array, unknown> = bytes();
   return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
 }

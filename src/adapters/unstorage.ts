@@ -6,10 +6,15 @@
  * Keys lie in the bucket as with the http driver on `/unstorage/{bucket}`, so both may be used on the same one.
  */
 
-import { HutchClient, type HutchClientOptions } from "../client/index.ts";
+import {
+  HutchClient,
+  type HutchClientOptions,
+  type ListedKey,
+  RequestError,
+  SiblingsError,
+} from "../client/index.ts";
 import { throwWithoutAdvice, withoutAdvice } from "../base/text/repeat-advice.ts";
-import { utf8 } from "../base/bytes.ts";
-import { KEEP_SIBLINGS, plainBucket, type PlainBucket } from "./newest.ts";
+import { KEEP_SIBLINGS, newest, plainBucket, type PlainBucket } from "./newest.ts";
 import { refuseLostOptions } from "./obeyed-options.ts";
 
 /** The nodes are named by `urls`, with the other client options, or by an existing `client`. */
@@ -48,19 +53,22 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export function hutchDriver(options: DriverOptions): HutchDriver {
   const { client: given, bucket: name = "cache", separator = "/", ...others } = options;
+  // Other drivers put `base` before each key. Here that would hide the keys that are stored already.
+  if (Reflect.get(others, "base"))
+    throw new RequestError(
+      "bad-request",
+      'Cannot obey the option "base" of the driver: remove it, and give each mount its own "bucket"; ' +
+        `the keys that are stored so far stay in bucket "${name}"`,
+    );
   refuseLostOptions(others, ["ttl"], "handle", "the driver");
   // Nitro passes its whole mount point, with the name of the driver.
   const ofClient = { urls: [], ...others, ttl: undefined, driver: undefined };
   const client = given ?? new HutchClient(ofClient);
   const bucket = plainBucket(client, name);
   const pathOf = (key: string): string => key.replaceAll(":", separator);
-  const put = async (
-    key: string,
-    value: Uint8Array | Promise<Uint8Array>,
-    item: ItemOptions = {},
-  ): Promise<void> => {
+  const put = async (key: string, value: unknown, item?: ItemOptions): Promise<void> => {
     refuseLostOptions(item, ["ttl"], "store", "setItem()");
-    const ttl = item.ttl ?? options.ttl;
+    const ttl = item?.ttl ?? options.ttl;
     await bucket
       .put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl })
       .catch(throwWithoutAdvice);
@@ -69,22 +77,14 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
     name: "hutch",
     options,
     getInstance: () => client,
-    hasItem: (key) => bucket.has(pathOf(key)),
+    hasItem: (key) => hasValue(bucket, pathOf(key)),
     async getItem(key) {
       const value = await bucket.get(pathOf(key), KEEP_SIBLINGS);
       return value === undefined ? null : decoder.decode(value);
     },
     getItemRaw: async (key) => (await bucket.get(pathOf(key), KEEP_SIBLINGS)) ?? null,
-    setItem: (key, value, item) => put(key, utf8(value), item),
-    async setItemRaw(key, value, item) {
-      // Accepts any response body: bytes, a string, a Blob, a stream.
-      const reading = new Response(value as Blob).arrayBuffer();
-      await put(
-        key,
-        reading.then((buffer) => new Uint8Array(buffer)),
-        item ?? {},
-      );
-    },
+    setItem: put,
+    setItemRaw: put,
     async removeItem(key, item) {
       refuseLostOptions(item, [], "delete", "removeItem()");
       await bucket.delete(pathOf(key), { context: "" }).catch(throwWithoutAdvice);
@@ -92,8 +92,9 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
     async getKeys(base = "", range) {
       refuseLostOptions(range, [], "select", "getKeys()");
       const keys: string[] = [];
-      for await (const key of bucket.keys({ prefix: pathOf(base) }))
-        keys.push(key.replaceAll(separator, ":"));
+      for await (const { key, siblingCount } of listedBelow(bucket, pathOf(base)))
+        if (siblingCount <= 1 || (await hasValue(bucket, key)))
+          keys.push(key.replaceAll(separator, ":"));
       return keys;
     },
     async clear(base = "", range) {
@@ -107,6 +108,30 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
       await deleteAll(bucket, keys);
     },
   };
+}
+
+/** Unlike `has`, it is false if the newest sibling is a delete or has expired. It does not load a large value. */
+async function hasValue(bucket: PlainBucket, key: string): Promise<boolean> {
+  try {
+    const found = await bucket.download(key);
+    await found?.stream.cancel();
+    return found !== undefined;
+  } catch (thrown) {
+    if (thrown instanceof SiblingsError) return !newest(thrown.siblings).isDeleted;
+    throw thrown;
+  }
+}
+
+/** `keys` does not tell which keys have siblings, and `entries` loads all values. */
+async function* listedBelow(bucket: PlainBucket, prefix: string): AsyncGenerator<ListedKey> {
+  let cursor = "";
+  do {
+    const page = await bucket.list({ prefix, cursor });
+    // `entries` retries an incomplete page, and throws if it stays so.
+    if (page.isPartial) return yield* bucket.entries({ prefix, cursor });
+    yield* page.keys;
+    cursor = page.cursor;
+  } while (cursor !== "");
 }
 
 async function deleteAll(bucket: PlainBucket, keys: readonly string[]): Promise<void> {

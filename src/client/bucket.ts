@@ -19,7 +19,15 @@ import { encodeContent } from "./values/content-encoding.ts";
 import { batchBodies } from "./wire/batch.ts";
 import { sendBatch } from "./operations/send-batch.ts";
 import type { Calls } from "./operations/calls.ts";
-import { type Codec, bytes, encodedBy, isOpaqueBytes, text, naming } from "./values/codecs.ts";
+import {
+  type Codec,
+  bytes,
+  encodeJson,
+  encodedBy,
+  isOpaqueBytes,
+  text,
+  naming,
+} from "./values/codecs.ts";
 import { keeping, keptOf } from "./values/kept.ts";
 import { ContextMemory } from "./operations/context-memory.ts";
 import { type CachedKey, GetOrSet } from "./operations/get-or-set.ts";
@@ -391,7 +399,7 @@ export class Bucket<Value, Input = Value> {
     options = this.#callOptions(options, "patch");
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
-    const body = JSON.stringify(change);
+    const body = encodeJson(change);
     const [path, hasNewKey] = [keyPath(this.name, key), !options.idempotencyKey];
     const request = { method: "PATCH", path, headers, body, hasNewKey } as const;
     const send = async (turn: Turn): Promise<RawEntry> => {

@@ -2,7 +2,12 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createStorage } from "unstorage";
 import hutchDriver from "../../src/adapters/unstorage.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "../client/local-node.ts";
+import {
+  type LocalNode,
+  makeSiblingBucket,
+  NODE_URL,
+  startLocalNode,
+} from "../client/local-node.ts";
 
 let node: LocalNode;
 beforeAll(async () => {
@@ -66,4 +71,48 @@ test("the http driver finds the same keys", async () => {
   await storageOf({ bucket: "shared" }).setItem("a:b", "1");
   const answer = await node.send(`${NODE_URL}/unstorage/shared/a/:`, { method: "GET" });
   expect(await answer.json()).toEqual(["a/b"]);
+});
+
+test("a base is refused, with the advice to use a bucket", () => {
+  expect(() => storageOf({ base: "app" })).toThrow(/"base".* its own "bucket"/);
+});
+
+test("hasItem, getKeys and getItem agree on keys with siblings", async () => {
+  await makeSiblingBucket(node.send, "forked");
+  const send = (method, key, body?, headers = {}) =>
+    node.send(`${NODE_URL}/v1/kv/forked/${key}`, { method, body, headers });
+  for (const key of ["deleted", "replaced"]) {
+    const context = (await send("PUT", key, "first")).headers.get("X-Causal-Context");
+    await send("PUT", key, "older");
+    await send(
+      key === "deleted" ? "DELETE" : "PUT",
+      key,
+      key === "deleted" ? undefined : "newest",
+      {
+        "X-Causal-Context": context,
+      },
+    );
+    expect((await send("GET", key)).status).toBe(300);
+  }
+  await send("PUT", "empty", "");
+  const storage = storageOf({ bucket: "forked" });
+  const read = async (key) => [await storage.hasItem(key), await storage.getItem(key)];
+  expect(await Promise.all(["deleted", "replaced", "empty"].map(read))).toEqual([
+    [false, null],
+    [true, "newest"],
+    [true, ""],
+  ]);
+  expect(await storage.getKeys()).toEqual(["empty", "replaced"]);
+});
+
+test("getKeys reads all pages, and one again that was incomplete", async () => {
+  const keys = Array.from({ length: 3 }, (_, at) => `k${at}`);
+  await storageOf({ bucket: "paged" }).setItems(keys.map((key) => ({ key, value: 1 })));
+  let count = 0;
+  const fetch = async (url, init) => {
+    const response = await node.send(`${url}${url.includes("?") ? "&" : "?"}limit=1`, init);
+    if (++count !== 2) return response;
+    return Response.json({ ...(await response.json()), keys: [], partial: true }, response);
+  };
+  expect(await storageOf({ bucket: "paged", fetch }).getKeys()).toEqual(keys);
 });

@@ -189,3 +189,7 @@ test("expirationTtl wins over expiration", async () => {
   const { keys } = await kv.list({ prefix: "both" });
   expect(keys[0]!.expiration).toBeGreaterThanOrEqual(nowSeconds + 7200);
 });
+
+test("a namespace refuses a prefix, which it would not obey", () => {
+  expect(() => new KvNamespace(client, "kv", { prefix: "app/" } as never)).toThrow('"prefix"');
+});

@@ -263,6 +263,74 @@ test("a value whose contents would be lost is refused", async () => {
   expect(await bucket.has("lost")).toBe(false);
 });
 
+test("so is a value that contains one, in every write", async () => {
+  const [bucket, kv] = [clientOf().bucket("b"), new KvNamespace(clientOf(), "b")];
+  const inner = [
+    new Set(["admin"]),
+    new Map([["a", 1]]),
+    Promise.resolve(1),
+    new Blob(["hi"]),
+    Readable.from(["hi"]),
+    new Error("failed"),
+  ];
+  for (const roles of inner) {
+    const value = { users: [{ roles }] };
+    for (const write of [
+      () => bucket.put("lost", value),
+      () => bucket.put("lost", { toJSON: () => value }),
+      () => bucket.add(value),
+      () => bucket.update("lost", () => value),
+      () => bucket.getOrSet("lost", () => value),
+      () => bucket.patch("lost", { set: value }),
+      () => bucket.patch("lost", { add: { roles } } as never),
+      () => bucket.batch([{ op: "put", key: "lost", value }]),
+      () => bucket.batch([{ op: "patch", key: "lost", patch: { set: value } }]),
+      () => kv.put("lost", "1", { metadata: value }),
+    ]) {
+      const error = await write().catch((thrown) => thrown);
+      expect(error, String(write)).toBeInstanceOf(ValueError);
+      expect(error.message).toContain('in "roles" as JSON: its contents would be lost');
+    }
+  }
+  expect(await bucket.has("lost")).toBe(false);
+});
+
+test("a value that is written as bytes keeps its contents, or is refused", async () => {
+  class User {
+    name = "Ann";
+  }
+  const texts = clientOf().bucket("b", { codec: text() });
+  const driver = hutchDriver({ client: clientOf(), bucket: "b" });
+  for (const write of [texts.put.bind(texts), driver.setItem, driver.setItemRaw]) {
+    for (const value of [{ a: 1 }, Object.create(null), new User(), [1], new Set([1]), "\ud800"])
+      await expect(write("lost", value)).rejects.toBeInstanceOf(ValueError);
+    const [bytes, blob] = [Buffer.from("[object 7]"), new Blob(["[object 7]"])];
+    for (const value of ["[object 7]", bytes, blob, blob.stream(), Readable.from([bytes])]) {
+      await write("kept", value as never);
+      expect(await texts.get("kept")).toBe("[object 7]");
+    }
+  }
+  await expect(new KvNamespace(clientOf(), "b").put("lost", "\ud800")).rejects.toThrow(ValueError);
+  expect(await texts.has("lost")).toBe(false);
+});
+
+test("of metadata names that differ in case the later wins, and a capital gets a warning", async () => {
+  const warnings = [];
+  const bucket = clientOf(warnings).bucket("b");
+  await bucket.put("cased", 1, { metadata: { userId: "7" } });
+  expect(warnings).toEqual(['the metadata "userId" is read back in lower case']);
+  const { metadata } = await bucket.getEntry("cased");
+  await bucket.put("cased", 2, { metadata: { ...metadata, userId: "8" } });
+  expect({ ...(await bucket.getEntry("cased")).metadata }).toEqual({ userid: "8" });
+});
+
+test("metadata that is no plain object is refused", async () => {
+  for (const metadata of [new Map([["by", "ann"]]), new Headers({ by: "ann" }), "ann"])
+    await expect(clientOf().bucket("b").put("lost", 1, { metadata })).rejects.toThrow(
+      "as metadata: want a plain object",
+    );
+});
+
 test("values that JSON can hold are stored as before", async () => {
   const bucket = clientOf().bucket("b");
   const convertible = Object.assign(new Map(), { toJSON: () => ({}) });
@@ -274,6 +342,8 @@ test("values that JSON can hold are stored as before", async () => {
     Buffer.from("hi"),
     Uint8Array.of(1),
     convertible,
+    { empty: {}, text: "{}", convertible, at: new Date(0), none: undefined, nan: NaN },
+    [{}, new (class Empty {})(), new URL("http://a/"), Uint8Array.of(1), Object(1)],
   ]) {
     await bucket.put("held", value);
     expect(await bucket.get("held")).toEqual(JSON.parse(JSON.stringify(value)));

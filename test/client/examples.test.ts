@@ -1,8 +1,10 @@
 /** The examples of applications, on a whole node in this process. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { Hono } from "hono";
 import worker from "../../examples/edge-worker.ts";
 import { filmsApp } from "../../examples/films.ts";
 import { cartsApp } from "../../examples/hono-carts.ts";
+import { avatar } from "../../examples/shop/avatar.ts";
 import { hutchDriver } from "../../examples/unstorage-driver.ts";
 import { env, KvNamespace } from "../../examples/workers-kv.ts";
 import { HutchClient, text } from "../../src/client/index.ts";
@@ -62,6 +64,25 @@ test("films: there and back, whole and in parts", async () => {
   }
   expect((await app.request("/films/zoo", { headers: { range: "bytes=10-" } })).status).toBe(416);
   expect((await app.request("/films/none")).status).toBe(404);
+});
+
+test("films and avatars: a HEAD leaves no download open", async () => {
+  let openCount = 0;
+  const fetch = async () => {
+    openCount++;
+    const headers = { "X-Node": "n1", "Content-Type": "image/png", "Content-Range": "bytes 0-8/9" };
+    const body = new ReadableStream({ cancel: () => void openCount-- });
+    return new Response(body, { status: 206, headers });
+  };
+  const hutch = new HutchClient({ urls: [NODE_URL], fetch });
+  const app = new Hono<{ Variables: { id: string } }>()
+    .use((c, next) => (c.set("id", "ann"), next()))
+    .route("/avatar", avatar(hutch))
+    .route("/", filmsApp(hutch));
+  for (const path of ["/films/zoo", "/avatar"]) {
+    const { status, headers } = await app.request(path, { method: "HEAD" });
+    expect([status, headers.get("Content-Type"), openCount]).toEqual([200, "image/png", 0]);
+  }
 });
 
 test("workers-kv: a namespace for `env.KV`", async () => {

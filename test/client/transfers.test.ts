@@ -465,6 +465,80 @@ describe("download()", () => {
   });
 });
 
+describe("a download that nobody reads", () => {
+  const MIB = 1024 * 1024;
+
+  /** A node with a value of so many pieces of 1 MiB, each filled with its number. */
+  function transferring(pieceCount, headers = { ETag: '"v1"' }) {
+    const node = { openCount: 0, headers };
+    const { world, media } = mediaOf((sent) => {
+      const first = Number(/\d+/.exec(sent.headers.get("Range")));
+      let next = first / MIB;
+      node.openCount++;
+      const body = new ReadableStream({
+        pull: (controller) =>
+          next < pieceCount
+            ? controller.enqueue(new Uint8Array(MIB).fill(next++))
+            : controller.close(),
+        cancel: () => void node.openCount--,
+      });
+      const part = `bytes ${first}-${pieceCount * MIB - 1}/${pieceCount * MIB}`;
+      const all = { "X-Node": "n1", "Content-Range": part, ...node.headers };
+      return new Response(body, { status: 206, headers: all });
+    });
+    const pass = (ms) => world.run(new Promise((ring) => world.platform.alarm(ms, ring)));
+    return { world, media, node, pass };
+  }
+  const rangesOf = ({ sent }) => sent.map(({ headers }) => headers.get("Range"));
+
+  test("gives its transfer back, and resumes at each later read", async () => {
+    const { world, media, node, pass } = transferring(3);
+    const reader = (await media.download("film")).stream.getReader();
+    await pass(6000);
+    expect([node.openCount, world.pendingAlarms]).toEqual([0, 0]);
+    const read = async () => (await reader.read()).value?.[0];
+    expect(await read()).toBe(0);
+    await pass(4000);
+    expect(await read()).toBe(1);
+    await pass(4000);
+    expect(node.openCount).toBe(1);
+    await pass(2000);
+    expect([node.openCount, await read(), await read()]).toEqual([0, 2, undefined]);
+    expect(rangesOf(world)).toEqual(["bytes=0-", "bytes=0-3145727", "bytes=2097152-3145727"]);
+    expect(world.pendingAlarms).toBe(0);
+  });
+
+  test("fails if the value has been replaced by then", async () => {
+    const { media, node, pass } = transferring(2);
+    const film = await media.download("film");
+    await pass(6000);
+    node.headers = { ETag: '"v2"' };
+    expect(await failureOf(textOf(film))).toMatchObject({ code: "precondition-failed" });
+  });
+
+  test("of a compressed value is given back only before its first byte", async () => {
+    const { world, media, node, pass } = transferring(2, {
+      ETag: '"v1"',
+      "Content-Encoding": "gzip",
+    });
+    const reader = (await media.download("film")).stream.getReader();
+    await pass(6000);
+    expect([node.openCount, (await reader.read()).value[0]]).toEqual([0, 0]);
+    await pass(6000);
+    expect((await reader.read()).value[0]).toBe(1);
+    expect(rangesOf(world)).toEqual(["bytes=0-", "bytes=0-"]);
+  });
+
+  test("stays open if it holds no transfer, or could not resume", async () => {
+    for (const { world, media, pass } of [transferring(1), transferring(2, {})]) {
+      const film = await media.download("film");
+      await pass(60_000);
+      expect((await textOf(film)).length).toBe(film.sizeBytes);
+      expect(world.sent).toHaveLength(1);
+    }
+  });
+});
+
 describe("a value that is too large to come among others", () => {
   const large = { large: true, size: 5_000_000, meta: { title: "Zoo" }, contentType: "video/webm" };
 

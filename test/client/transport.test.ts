@@ -332,3 +332,24 @@ describe("options", () => {
       expect(() => new HutchClient(options)).toThrow("Cannot make a client");
   });
 });
+
+describe("a call that is refused until its deadline", () => {
+  const timedOut = (code: string) => () => problem(504, code, "safe-with-idempotency-key");
+
+  test.each([
+    ["get", "no response", never, "read-timeout"],
+    ["put", "no response", never, "write-indeterminate"],
+    ["get", "the node's timeout", timedOut("read-timeout"), "read-timeout"],
+    ["put", "the node's timeout", timedOut("write-indeterminate"), "write-indeterminate"],
+  ])("%s names the refusal beside %s", async (method, _, last, code) => {
+    const { world, bucket } = clientOf(
+      ({ atMs }) => (atMs < 500 ? problem(503, "unavailable", "safe") : last()),
+      { urls: [A], timeoutMs: 600 },
+    );
+    const error = await errorOf(
+      world.run(method === "get" ? bucket.get("k") : bucket.put("k", "v")),
+    );
+    expect(error.code).toBe(code);
+    expect(error.message.split("; an earlier attempt got: unavailable happened")).toHaveLength(2);
+  });
+});

@@ -1,4 +1,4 @@
-/** Keys with empty segments through the real Traefik: with its defaults, and as in docs/behind-a-proxy.md. */
+/** Keys with empty segments, and compression, through the real Traefik: with its defaults, and as in docs/behind-a-proxy.md. */
 import { expect } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -78,6 +78,32 @@ testUnless(lacking("traefik"))(
         expect(stdout).toContain(KEYS[0]);
       },
     ),
+);
+
+testUnless(lacking("traefik"))("with `compress`, the client stores and reads what was meant", () =>
+  withTraefik(
+    [
+      STATIC,
+      DYNAMIC.replace(NAME, "127.0.0.1")
+        .replace("tls: {}", "middlewares: [packed]")
+        .replace(/^http:\n/m, "$&  middlewares:\n    packed:\n      compress: {}\n"),
+    ],
+    (port) => fetch(`http://127.0.0.1:${port}/readyz`),
+    async (port, nodeUrl) => {
+      const [url, long] = [`http://127.0.0.1:${port}`, "0123456789".repeat(1000)];
+      const [bucket, direct] = [url, nodeUrl].map((one) =>
+        new HutchClient({ urls: [one] }).bucket<string>("texts"),
+      );
+      for (const contentEncoding of ["gzip", undefined]) {
+        await direct.put("k", long, { contentEncoding });
+        expect((await fetch(`${url}/v1/kv/texts/k`)).headers.has("Content-Encoding")).toBe(true);
+        await bucket.update("k", (now) => `${now}!`);
+        expect(await direct.getEntry("k")).toMatchObject({ value: `${long}!`, contentEncoding });
+      }
+      const part = await bucket.download("k", { range: [1, 5000] });
+      expect(await new Response(part.stream).text()).toBe(long.slice(0, 5000));
+    },
+  ),
 );
 
 function send(port: number, path: string, init: RequestInit = {}): Promise<Response> {

@@ -7,7 +7,7 @@
  * raise the limit.
  */
 
-import { type HutchClient, type Metadata, RequestError } from "../../client/index.ts";
+import { type HutchClient, json, type Metadata, RequestError } from "../../client/index.ts";
 import { withoutAdvice } from "../../base/text/repeat-advice.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { parseInstant, rfc3339 } from "../../base/text/dates.ts";
@@ -87,6 +87,7 @@ export class KvNamespace {
   readonly #usesCacheTtl: boolean;
 
   constructor(client: HutchClient, bucket: string, options: KvNamespaceOptions = {}) {
+    refuseLostOptions(options, [], "handle", "the KV namespace");
     this.#usesCacheTtl = options.cacheTtl === true;
     this.#bucket = plainBucket(client, bucket);
   }
@@ -145,7 +146,7 @@ export class KvNamespace {
     const storedMetadata =
       metadata === undefined || metadata === null
         ? undefined
-        : { [METADATA]: JSON.stringify(metadata) };
+        : { [METADATA]: json().encode(metadata) as string }; // it has no schema
     // KV ignores `expiration` beside a TTL, where a node would refuse the pair.
     const expiresAt =
       expiration === undefined || ttl !== undefined ? undefined : instantOf(expiration);
@@ -292,20 +293,20 @@ function metadataOf({ metadata }: { readonly metadata: Metadata }): unknown {
   }
 }
 
-async function bytesOf(value: PutValue): Promise<Uint8Array> {
+async function bytesOf(value: PutValue): Promise<Uint8Array | string> {
+  if (typeof value === "string") {
+    checkLength(utf8(value).length);
+    // The client refuses a text that UTF-8 cannot hold.
+    return value;
+  }
   const isStream = value instanceof ReadableStream;
   // `Response` would convert any other value to a string.
-  if (
-    !isStream &&
-    typeof value !== "string" &&
-    !(value instanceof ArrayBuffer) &&
-    !ArrayBuffer.isView(value)
-  )
+  if (!isStream && !(value instanceof ArrayBuffer) && !ArrayBuffer.isView(value))
     throw new TypeError(
       `Cannot put a value of type ${typeof value}: want a string, an ArrayBuffer, a view of one, or a ReadableStream`,
     );
   const body = isStream ? value.pipeThrough(limited()) : value;
-  const stored = await new Response(body as string | Uint8Array<ArrayBuffer>).arrayBuffer();
+  const stored = await new Response(body as Uint8Array<ArrayBuffer>).arrayBuffer();
   checkLength(stored.byteLength);
   return new Uint8Array(stored);
 }

@@ -143,7 +143,9 @@ export class Calls {
   ): Promise<Incoming | Response> {
     const path = keyPath(bucket, key);
     const query = { dot: options.dot };
-    const open = (headers: HeaderFields): Promise<Response> => {
+    const open = (range: HeaderFields): Promise<Response> => {
+      // Offsets mean nothing in a response that a proxy has compressed.
+      const headers = { ...range, "Accept-Encoding": "identity" };
       const request = { method: "GET", path, query, headers } as const;
       return typeof key === "string"
         ? this.key(bucket, key, request, options, readBegun)

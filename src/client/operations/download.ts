@@ -4,6 +4,9 @@
  *
  * The first request has a range too, so that its response states the value's length however it is
  * sent. A truncated response is therefore detected.
+ *
+ * A node has few slots for large transfers, and an application may drop a stream without cancelling it. So a long
+ * response that nobody reads is closed, and the next read resumes it.
  */
 
 import { messageOf } from "../../base/errors.ts";
@@ -18,6 +21,10 @@ import type { DownloadOptions } from "../values/types.ts";
 import type { HeaderFields } from "../wire/wire.ts";
 
 const SILENT_MS = 10_000;
+/** Shorter than the default timeout, so that a call which waits for the slot still gets it. */
+const UNREAD_MS_MAX = 5000;
+/** A response up to this size holds no slot of its node. */
+const SLOTLESS_BYTES_MAX = 1024 * 1024;
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 5000;
 /**
@@ -119,15 +126,24 @@ export class Incoming {
     this.#end = isEncoded ? Infinity : Math.min(end, last + 1);
     this.#start = this.#place = Math.min(first, this.#end);
     this.#answer = new OpenAnswer(response, this.#place - start);
-    this.stream = this.#asStream();
+    this.stream = this.#asStream(end - start > SLOTLESS_BYTES_MAX && headers.has("ETag"));
   }
 
-  #asStream(): ReadableStream<Uint8Array> {
+  /** @param mayPause the response holds a slot, and its version can be requested again */
+  #asStream(mayPause: boolean): ReadableStream<Uint8Array> {
     const { signal } = this.#options;
+    const { alarm } = this.#transport.options.platform;
+    // Without an end, the offsets are unknown, so only the whole value can be requested.
+    const pauseLater = (): (() => void) | undefined =>
+      mayPause && (this.#end < Infinity || this.#place === 0)
+        ? alarm(UNREAD_MS_MAX, () => this.#closeAnswer())
+        : undefined;
+    let stopAlarm = pauseLater();
     let stopListening = (): void => undefined;
     const end = (): void => {
       this.#isOpen = false;
-      this.#answer?.cancel();
+      this.#closeAnswer();
+      stopAlarm?.();
       stopListening();
     };
     return new ReadableStream<Uint8Array>(
@@ -139,10 +155,12 @@ export class Incoming {
           });
         },
         pull: async (controller) => {
+          stopAlarm?.();
           try {
             const piece = await this.#next();
             // The reader has cancelled the stream.
             if (!this.#isOpen) return;
+            stopAlarm = pauseLater();
             if (piece !== undefined) return controller.enqueue(piece);
             end();
             controller.close();
@@ -156,6 +174,11 @@ export class Incoming {
       },
       { highWaterMark: 0 },
     );
+  }
+
+  #closeAnswer(): void {
+    this.#answer?.cancel();
+    this.#answer = undefined;
   }
 
   /** `undefined` at the end. */
@@ -192,11 +215,8 @@ export class Incoming {
   /** Returns if the rest may be requested again. */
   async #afterFailure(thrown: unknown): Promise<void> {
     const { platform, pool } = this.#transport.options;
-    if (this.#answer !== undefined) {
-      this.#answer.cancel();
-      pool.brokeOff(this.#answer.node, platform.nowMs());
-      this.#answer = undefined;
-    }
+    if (this.#answer !== undefined) pool.brokeOff(this.#answer.node, platform.nowMs());
+    this.#closeAnswer();
     const isHopeless = this.#end === Infinity || ++this.#failures > FAILURES_MAX;
     if (!isAwayOrBusy(thrown)) throw thrown;
     if (isHopeless)
@@ -212,7 +232,7 @@ export class Incoming {
 
   async #rest(): Promise<OpenAnswer> {
     const etag = this.headers.get("ETag") ?? "";
-    const range = `bytes=${this.#place}-${this.#end - 1}`;
+    const range = `bytes=${this.#place}-${this.#end < Infinity ? this.#end - 1 : ""}`;
     const response = await this.#open({ Range: range, "If-Range": etag });
     const answer = new OpenAnswer(response, this.#place - placeOf(response, this.#place).start);
     if (isValue(response) && response.headers.get("ETag") === etag) return answer;

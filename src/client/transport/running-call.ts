@@ -115,13 +115,15 @@ export interface Running extends FailureCounts {
   sentMs: number;
   /** What to do about a certificate that an attempt could not verify; "" if there was none. */
   remedy: string;
+  /** The end of a message that names the last failure other than a timeout; "" if there was none. */
+  refusal: string;
 }
 
 export function notSentError(running: Running, node: PoolNode | undefined): RequestError {
   const { method, path } = running.request;
   const error = new RequestError(
     node?.health.state === "down" ? "node-unreachable" : "overloaded",
-    `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time`,
+    `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time${running.refusal}`,
     { retry: "safe" },
   );
   return finalError(running, error);
@@ -141,6 +143,20 @@ export function timeoutError({ request, call }: Running, budgetMs: number): Requ
   return call.isWrite
     ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" })
     : new RequestError("read-timeout", detail, { retry: "safe" });
+}
+
+/**
+ * The last attempt may have only a few milliseconds. Its timeout, whether ours or the node's, would then hide what has
+ * used up the call's time. So this notes any other error, and adds it to a later timeout.
+ */
+export function withRefusal(running: Running, error: RequestError): RequestError {
+  const { code, message, cause } = error;
+  if (code === "read-timeout" || code === "write-indeterminate")
+    return running.refusal
+      ? new RequestError(code, message + running.refusal, { ...error, cause })
+      : error;
+  running.refusal = `; an earlier attempt got: ${message}`;
+  return error;
 }
 
 /**

@@ -40,6 +40,7 @@ import {
   notSentError,
   failureOf,
   tooLateError,
+  withRefusal,
   type TransportOptions,
 } from "./running-call.ts";
 import { SHORT_BODY_BYTES } from "../wire/long-body.ts";
@@ -231,7 +232,7 @@ export class Transport {
     const { call, clock, tried, outgoing } = running;
     // The caller's own reason, as it is.
     if (call.signal?.aborted || endsPrerender(thrown)) throw thrown;
-    const error = asRequestError(thrown, running, node.url);
+    const error = withRefusal(running, asRequestError(thrown, running, node.url));
     if (call.hasFallback && error.code === "unavailable") throw finalError(running, error);
     const failure = failureOf(error, call.isWrite);
     const nowMs = platform.nowMs();
@@ -312,6 +313,7 @@ function runningOf(request: WireRequest, call: TransportCall, options: Transport
     tried: [],
     failures: [],
     remedy: "",
+    refusal: "",
     isHurried: false,
     hasLostBatch: false,
     mayBeResent: false,

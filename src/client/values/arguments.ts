@@ -4,6 +4,7 @@
  * does that before its first `await`.
  */
 
+import { classOf, lacksText } from "./any-value.ts";
 import { RequestError, ValueError } from "./errors.ts";
 import { CALL_OPTIONS, RANGE_OPTIONS } from "./known-options.ts";
 
@@ -24,11 +25,6 @@ export function takeOptions<Options extends object>(options: Options): Options {
   return taken as Options;
 }
 
-/** The name of a built-in class, also from another realm; "Object" for the application's own. */
-export function classOf(value: unknown): string {
-  return Object.prototype.toString.call(value).slice(8, -1);
-}
-
 /** Copies all bytes of a buffer or of any view, also from another realm. Returns `undefined` for other values. */
 export function takeBytes(value: unknown): Uint8Array | undefined {
   if (ArrayBuffer.isView(value))
@@ -39,14 +35,15 @@ export function takeBytes(value: unknown): Uint8Array | undefined {
 
 /** Returns the bytes that `fetch` would send for a body, such as a typed array or a `Blob`. */
 export async function takeBody(body: unknown): Promise<Uint8Array> {
-  // `Response` would convert these to a string, and lose their contents.
-  if (
-    Array.isArray(body) ||
-    (body?.constructor === Object && !(Symbol.asyncIterator in Object(body)))
-  )
-    throw new ValueError("Cannot write an array or an object as bytes; use the codec json()");
-  if (/^(?:Map|Set|Response|Generator|.* Iterator)$/.test(classOf(body)))
-    throw new ValueError(`Cannot write this ${classOf(body)} as bytes: its contents would be lost`);
+  const isRead =
+    ArrayBuffer.isView(body) ||
+    /(?:Buffer|Blob|File|FormData|ReadableStream)$/.test(classOf(body)) ||
+    Symbol.asyncIterator in Object(body);
+  // `Response` converts any other body to a string.
+  if (!isRead && (Array.isArray(body) || lacksText(body ?? "")))
+    throw new ValueError(
+      `Cannot write this ${classOf(body)} as bytes: its contents would be lost; write it as JSON`,
+    );
   try {
     return takeBytes(body) ?? new Uint8Array(await new Response(body as Blob).arrayBuffer());
   } catch (cause) {

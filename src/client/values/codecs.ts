@@ -9,7 +9,8 @@
  */
 
 import { utf8Text } from "../../base/bytes.ts";
-import { classOf, takeBody, wellFormed } from "./arguments.ts";
+import { classOf } from "./any-value.ts";
+import { takeBody, wellFormed } from "./arguments.ts";
 import { ValueError, type ValueIssue } from "./errors.ts";
 import type { InputOf, OutputOf, SchemaIssue, StandardSchema } from "./standard-schema.ts";
 
@@ -105,19 +106,29 @@ export function isOpaqueBytes(codec: Codec<unknown, never>, value: unknown): boo
 
 const OPAQUE_BYTES = /^(?:Blob|File|DataView|(?:Shared)?ArrayBuffer)$/;
 
-/** What to do with a value whose contents `encoded` lacks; "" if it has them. */
-function lossRemedy(value: unknown, encoded: string): string {
-  if (typeof value !== "object" || value === null || "toJSON" in value) return "";
+/** What to do with a value whose contents JSON would lack; "" if it keeps them. */
+function lossRemedy(value: unknown): string {
+  if (typeof value !== "object" || value === null) return "";
   if ("then" in value && typeof value.then === "function") return "await it first";
-  if (Symbol.asyncIterator in value && ("pipe" in value || encoded === "{}"))
+  if (Symbol.asyncIterator in value && ("pipe" in value || JSON.stringify(value) === "{}"))
     return "use upload() for a stream";
-  if (encoded !== "{}" || classOf(value) === "Object") return "";
+  if (/^(?:Object|Array)$/.test(classOf(value)) || JSON.stringify(value) !== "{}") return "";
   return OPAQUE_BYTES.test(classOf(value))
     ? "use the codec bytes()"
     : "convert it to an object or an array";
 }
 
-function encodeJson(value: unknown): string {
+/** A replacer for `JSON.stringify` that replaces nothing. */
+function expectKept(name: string, value: unknown): unknown {
+  const remedy = lossRemedy(value);
+  if (remedy === "") return value;
+  throw new ValueError(
+    `Cannot write this ${classOf(value)}${name && ` in "${name}"`} as JSON: its contents would be lost; ${remedy}`,
+  );
+}
+
+/** @throws ValueError if JSON cannot hold the value, or would drop the contents of an object in it */
+export function encodeJson(value: unknown): string {
   let encoded: string | undefined;
   try {
     encoded = JSON.stringify(value);
@@ -126,11 +137,10 @@ function encodeJson(value: unknown): string {
   }
   if (encoded === undefined)
     throw new ValueError(`Cannot write the value as JSON: JSON has no ${typeof value}`);
-  const remedy = lossRemedy(value, encoded);
-  if (remedy === "") return encoded;
-  throw new ValueError(
-    `Cannot write this ${classOf(value)} as JSON: its contents would be lost; ${remedy}`,
-  );
+  // A replacer is slow, so it runs only if some object has come out empty.
+  if (encoded.includes("{}")) JSON.stringify(value, expectKept);
+  else if (!Object(value).toJSON) expectKept("", value);
+  return encoded;
 }
 
 function decodeJson(value: Uint8Array): unknown {

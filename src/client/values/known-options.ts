@@ -4,6 +4,7 @@
  */
 
 import { type Effect, lostOptionMistake } from "../../base/text/lost-options.ts";
+import { classOf, lacksText } from "./any-value.ts";
 import { RequestError } from "./errors.ts";
 
 const CALL = ["signal", "timeoutMs", "consistency"];
@@ -138,7 +139,7 @@ export function checkOptions(
     );
   if (typeof options !== "object") return;
   for (const name in options) {
-    if (name === "metadata") warnOfLostMetadata(Reflect.get(options, name), platform);
+    if (name === "metadata") checkMetadata(Reflect.get(options, name), platform);
     if (known.includes(name) || Reflect.get(options, name) === undefined) continue;
     if ("kind" in options && ENTRY.includes(name)) continue;
     if (known === READ && VALUE.includes(name) && (hasResolver || "resolve" in options)) continue;
@@ -154,11 +155,15 @@ function refuse(mistake: string): void {
   if (mistake !== "") throw new RequestError("bad-request", mistake);
 }
 
-/** A number, a `Date` or an id object has a text of its own. */
-function warnOfLostMetadata(metadata: object | undefined, platform: Warner): void {
-  for (const [name, value] of Object.entries(metadata ?? {}))
-    if (typeof value !== "string" && (!value?.toString || String(value).includes("[object ")))
+function checkMetadata(metadata: object | undefined, platform: Warner): void {
+  if (!metadata) return;
+  if (Symbol.iterator in Object(metadata))
+    refuse(`Cannot use this ${classOf(metadata)} as metadata: want a plain object`);
+  for (const [name, value] of Object.entries(metadata)) {
+    if (/[A-Z]/.test(name)) platform.warn?.(`the metadata "${name}" is read back in lower case`);
+    if (lacksText(value))
       platform.warn?.(
         `the metadata "${name}" is no string, and will not be read back as it is; use JSON.stringify, or omit it`,
       );
+  }
 }

@@ -1,6 +1,6 @@
 /** Many operations in one request: the body of `POST /v1/batch`, and its results. */
 
-import { type Codec, encodedBy } from "../values/codecs.ts";
+import { type Codec, encodeJson, encodedBy } from "../values/codecs.ts";
 import type { RequestError } from "../values/errors.ts";
 import { toBase64url } from "../values/base64.ts";
 import { absentEntry, type EntryJson, entryIn, listIn, problemIn, unreadable } from "./readings.ts";
@@ -20,7 +20,7 @@ export async function batchBodies<Value, Input>(
 ): Promise<(isTyped: boolean) => string> {
   const encoding = operations.map(async (given) => {
     const operation = { ...given, key: batchKey(given.key) };
-    if (operation.op !== "put") return JSON.stringify({ bucket, ...operation });
+    if (operation.op !== "put") return encodeJson({ bucket, ...operation });
     const { value, ...others } = operation;
     const encoded = await encodedBy(codec, value);
     return typeof encoded === "string"

@@ -16,10 +16,17 @@ export function etagIn(headers: Headers): string {
   return (headers.get("ETag") ?? "").replace(/^W\/|-(?:gzip|deflate|br|zstd)(?="$)/g, "");
 }
 
-/** A proxy that has touched the ETag may have compressed the response, and `update` must not store the value so. */
+/**
+ * `Content-Encoding` may be a proxy's, and `update` must not store the value so. A node before 0.12.0 sends no other
+ * header, so its encoding counts only if the response shows no sign of a proxy that compresses.
+ */
 export function storedEncodingIn(headers: Headers): string | undefined {
-  const encoding = headers.get("Content-Encoding");
-  return encoding !== null && headers.get("ETag") === etagIn(headers) ? encoding : undefined;
+  const isUntouched =
+    headers.get("ETag") === etagIn(headers) && !/accept-encoding/i.test(headers.get("Vary") ?? "");
+  return (
+    headers.get("X-Stored-Encoding") ??
+    ((isUntouched && headers.get("Content-Encoding")) || undefined)
+  );
 }
 
 /**

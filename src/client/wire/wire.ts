@@ -130,8 +130,8 @@ export function writeHeaders(options: WriteOptions): HeaderFields {
       throw unsendable(`metadata name ${JSON.stringify(name)}`, "letters, digits and hyphens");
     if (CONTROL.test(value))
       throw unsendable(`metadata "${name}"`, "no line break or other control character");
-    // JavaScript may pass a number or a boolean, which the first release sent as text.
-    headers[`X-Meta-${name}`] = headerOfText(typeof value === "object" ? value : value.toString());
+    // Of two names that differ only in case, the later one wins. `fetch` would join their values.
+    headers[`X-Meta-${name.toLowerCase()}`] = headerOfText(value);
   }
   return headers;
 }

@@ -300,7 +300,8 @@ function answerRaw(
     headers["Cross-Origin-Resource-Policy"] = "same-origin";
   }
   headers["Last-Modified"] = lastModified(sibling);
-  if (sibling.contentEncoding !== "") headers["Content-Encoding"] = sibling.contentEncoding;
+  if (sibling.contentEncoding !== "")
+    headers["Content-Encoding"] = headers["X-Stored-Encoding"] = sibling.contentEncoding;
   if (sibling.expiresAtMs !== 0) headers["X-Expires-At"] = rfc3339(sibling.expiresAtMs);
   for (const [name, value] of sibling.meta) headers[`X-Meta-${name}`] = byteTextOf(value);
   const { value, large } = sibling;

@@ -44,6 +44,8 @@ export const RESPONSE_HEADERS = {
     "With `X-Age`, the time for which a cache may still return the result, if it has a value that expires. It does " +
     "not depend on the client's clock.",
   "Last-Modified": "The time of the write that stored the value.",
+  "X-Stored-Encoding":
+    "The `Content-Encoding` with which the value is stored, if it has one. A proxy that compresses does not set it.",
   "X-Meta-NAME": "The user metadata of the value.",
   "X-Tombstone":
     "With HTTP 404: the key was deleted or has expired, and the causal context covers that version.",

@@ -81,10 +81,17 @@ export interface Running extends FailureCounts {
 	sentMs: number;
 	/** What to do about a certificate that an attempt could not verify; "" if there was none. */
 	remedy: string;
+	/** The end of a message that names the last failure other than a timeout; "" if there was none. */
+	refusal: string;
 }
 export declare function notSentError(running: Running, node: PoolNode | undefined): RequestError;
 export declare function tooLateError({ request }: Running): RequestError;
 export declare function timeoutError({ request, call }: Running, budgetMs: number): RequestError;
+/**
+* The last attempt may have only a few milliseconds. Its timeout, whether ours or the node's, would then hide what has
+* used up the call's time. So this notes any other error, and adds it to a later timeout.
+*/
+export declare function withRefusal(running: Running, error: RequestError): RequestError;
 /**
 * Converts a failed attempt to an error. A broken connection is reported with all the addresses
 * that were tried.
