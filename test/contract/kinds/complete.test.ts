@@ -29,7 +29,7 @@ const NOT_ON_KEYS = {
   routes:
     /^\/(v1\/(buckets|caches|backup|restore|deletions|cluster|admin|links?|token|openapi\.json)|healthz|readyz|metrics|ui|)(\/|$)/,
   exports: [".", "./dev", "./package.json"],
-  adapters: ["newest"],
+  adapters: ["newest", "obeyed-options"],
 };
 
 function withoutCells(source: typeof SOURCE): string[] {
