@@ -89,11 +89,11 @@ const hutch = await startHutch([
   `127.0.0.1:${freePort()}`,
 ]);
 const redis = await startRedis(false);
-const made = await fetch(`${hutch.url}/v1/buckets/strong`, {
-  method: "PUT",
-  body: '{"strong":true}',
-});
-if (!made.ok) throw new Error(`Cannot make a strong bucket: ${await made.text()}`);
+for (const kind of KINDS) {
+  const body = JSON.stringify({ strong: kind === "strong" });
+  const made = await fetch(`${hutch.url}/v1/buckets/${kind}`, { method: "PUT", body });
+  if (!made.ok) throw new Error(`Cannot make the ${kind} bucket: ${await made.text()}`);
+}
 const buckets = KINDS.map((_, database): Database => ({ port: redisPort, database }));
 const peer: Database = { port: redis.port, database: 0 };
 const databases = [...buckets, peer];

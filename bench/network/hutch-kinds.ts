@@ -7,6 +7,8 @@ import type { KindName } from "./plan.ts";
 type HeaderValues = Readonly<Record<string, string>>;
 
 export const BUCKETS = {
+  incr: { strong: false },
+  "hot-incr": { strong: false },
   "strong-put": { strong: true },
   "strong-get": { strong: true },
   cache: { cache: { bytesMax: "16MiB" } },

@@ -176,6 +176,12 @@ export class HutchContestant extends Contestant {
     contestant.#checkout = checkout;
     contestant.#redisPorts = redisPorts;
     await contestant.#untilWhole();
+    // The rows compare the collections of Redis with those of REST, so both are in ordinary buckets.
+    const chosen = await fetch(`${nodes.url(0)}/v1/buckets/app`, {
+      method: "PUT",
+      body: '{"strong":false}',
+    });
+    if (!chosen.ok) throw new Error(`Cannot choose the kind of the bucket: ${await chosen.text()}`);
     return contestant;
   }
 

@@ -28,8 +28,8 @@ const KEY_CHANCE = 0.3;
 const FAR_CHANCE = 0.15;
 const DISTANCES_MS = [2, 4, 8, 20];
 const OLDER_NODE_CHANCE = 0.15;
-/** The peer protocols of 0.7.0, 0.8.0 and 0.9.0. */
-const OLDER_PROTOCOLS = [12, 13, 14];
+/** The peer protocols of 0.7.0 to 0.11.0. */
+const OLDER_PROTOCOLS = [12, 13, 14, 15];
 /** The share of the changes that are of the rarer kinds. */
 const RARE_CHANGE_CHANCE = 0.45;
 const NODES_MAX = 6;

@@ -19,7 +19,7 @@ const KEYS = 40;
 const BLOB = "b".repeat(3000);
 const FILM = "0123456789".repeat(100);
 const BUCKETS = {
-  plain: `{}`,
+  plain: `{"strong":false}`,
   lww: `{"conflicts":"lww"}`,
   strong: `{"strong":true}`,
   films: `{"valueBytesMax":"1GiB"}`,

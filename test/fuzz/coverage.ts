@@ -82,6 +82,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "http/exchange/json-body.ts readJsonText": "`textOfJson`; `http-fuzz.test.ts`",
   "http/keys/batch-routes.ts": "`entryTexts` and `memberTexts`; `http-fuzz.test.ts`",
   "http/text/json-text.ts parseJsonSteps": "`parseJsonText` in steps; `json-text.test.ts`",
+  "cli/keys/import-request.ts readPageAnswer": "the answer of a node, by `readJson`",
   "ui/conflicts/sample.ts readSample": "answers of nodes, by `KeyOfBucket`",
   "redis/commands/command-table.ts parseCommand": "looks up a name; `redis/answers.test.ts`",
   "redis/commands/expiry.ts readExpiryOption": "two words of a command; `redis/answers.test.ts`",

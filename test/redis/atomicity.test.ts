@@ -6,7 +6,11 @@ import { describe, expect, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Parsed, SimRedis } from "../support/sim-redis.ts";
 
-const KINDS = { ordinary: {}, strong: { strong: true }, cache: { cache: { bytesMax: "16MiB" } } };
+const KINDS = {
+  ordinary: { strong: false },
+  strong: { strong: true },
+  cache: { cache: { bytesMax: "16MiB" } },
+};
 const times = (count: number) => Array.from({ length: count }, (_, at) => at);
 const list = (reply: Parsed | undefined) => reply as Parsed[];
 const messageOf = (reply: Parsed | undefined) => (reply as Error).message;

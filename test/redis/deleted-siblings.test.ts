@@ -7,7 +7,7 @@ import { ScriptedCluster, type ScriptedNode, every } from "../support/scripted-c
 import { SimRedis } from "../support/sim-redis.ts";
 
 function scripted(options = {}) {
-  const cluster = new ScriptedCluster(3, options);
+  const cluster = ScriptedCluster.ordinary(3, options);
   const { sim } = cluster;
   const [first, second, third] = cluster.walk("k");
   const send = ({ index }: ScriptedNode, ...words: string[]) =>
@@ -152,7 +152,7 @@ test.each([0, 1])(
 test.each(["from its start", "after a step"])(
   "a SET stays visible if its coordinator has missed a delete by a clock that is ahead %s",
   (when) => {
-    const { index } = new ScriptedCluster(3).walk("k")[0]!;
+    const { index } = ScriptedCluster.ordinary(3).walk("k")[0]!;
     const offsetMs = when === "from its start" ? 5000 : 0;
     const clocks = [0, 1, 2].map((node) => (node === index ? { offsetMs } : {}));
     const { cluster, sim, first, second, third, run } = scripted({

@@ -80,6 +80,14 @@ export class ScriptedCluster {
     this.nodes = this.sim.present.map((index) => new ScriptedNode(this, index));
   }
 
+  /** For Redis commands on the ordinary bucket `demo`. */
+  static ordinary(count: number, options: SimClusterOptions = {}): ScriptedCluster {
+    const cluster = new ScriptedCluster(count, options);
+    cluster.nodes[0]!.setBucket("demo", { strong: false });
+    cluster.sent.length = 0;
+    return cluster;
+  }
+
   // Keys.
 
   address(key: string, bucket = "demo") {

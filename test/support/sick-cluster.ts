@@ -78,7 +78,11 @@ export class SickCluster {
     this.sim = new SimCluster(`sick/${seed}`, { nodes: 3, ...options, flags }).form();
     this.sim.world.network.disturb(NEAR);
     this.targets = this.sim.present;
-    const buckets = { strong: `{"strong":true}`, cache: `{"cache":{"bytesMax":1048576}}` };
+    const buckets = {
+      plain: `{"strong":false}`,
+      strong: `{"strong":true}`,
+      cache: `{"cache":{"bytesMax":1048576}}`,
+    };
     for (const [name, body] of Object.entries(buckets))
       this.sim.request(0, `/v1/buckets/${name}`, { method: "PUT", body });
   }

@@ -30,6 +30,14 @@ export function formed(seed: string, options: SimClusterOptions = {}): SimCluste
   return new SimCluster(seed, { nodes: 3, ...options, flags }).form();
 }
 
+/** Chooses the ordinary kind, which the first Redis write would otherwise change. */
+export function withOrdinary(cluster: SimCluster, bucket: string): SimCluster {
+  const init = { method: "PUT", body: '{"strong":false}' };
+  const { status, text } = cluster.request(0, `/v1/buckets/${bucket}`, init);
+  if (status !== 200) throw cluster.broken(`bucket ${bucket}`, text);
+  return cluster;
+}
+
 export function put(
   cluster: SimCluster,
   node: number,

@@ -120,6 +120,8 @@ testUnless(lackingLoopbackAddresses() ?? lacking("haproxy"))(
       using ends = new DisposableStack();
       await untilAllUp(cluster);
       await until("n1 opens its port", () => isOpen(HOSTS[0]));
+      // The first write of a database needs all nodes.
+      await new HutchClient({ urls: cluster.urls }).ensure({ app: { strong: true } });
       await leaveByClosedPort(cluster, relay, ends);
       await leaveByProxy(cluster, relay, ends);
     };

@@ -57,7 +57,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same([causeAt(15, false), causeAt(15, true), causeAt(9, true)], [undefined, "far", undefined]);
   },
   "a link counts by its worse direction, and only if it leads to another replica"() {
-    const [{ local }, second, third] = new ScriptedCluster(4, { racks: 3 }).nodes;
+    const [{ local }, second, third] = ScriptedCluster.ordinary(4, { racks: 3 }).nodes;
     const network = new OwnNetwork(local);
     // The fourth node shares the rack of the first.
     local.peers.delayOf = () => ({ proven: NO_DELAY, possible: NO_DELAY });
@@ -65,7 +65,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same(network.proven, away(70));
   },
   "echoes go to the quickest neighbour, at most every 3 s, and not from a busy node"() {
-    const cluster = new ScriptedCluster(1);
+    const cluster = ScriptedCluster.ordinary(1);
     const [{ local, clock }] = cluster.nodes;
     const echoed: string[] = [];
     const calls = {
@@ -84,13 +84,13 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same(survey(), []);
   },
   "a datagram is repeated until it is answered"() {
-    const cluster = new ScriptedCluster(2);
+    const cluster = ScriptedCluster.ordinary(2);
     const [a, b] = cluster.nodes;
     cluster.sim.after(150, cluster.sim.world.network.block(a.name, b.name));
     ok(cluster.run(a.parts.membership.gossip.calls.call(b.id, new Uint8Array(), 1000, 100)));
   },
   "if all replicas stand aside, a slow one coordinates before a far and a lossy one"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const replicas = cluster.walk("k");
     for (const holder of replicas)
       ["lossy", "far", "slow"].forEach((cause, at) => holdLease(holder, replicas[at], cause));
@@ -103,7 +103,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
       [["lossy", "lossy", "lossy"], 0],
       [["lossy", "far", "slow"], 2],
     ] as const) {
-      const cluster = new ScriptedCluster(3);
+      const cluster = ScriptedCluster.ordinary(3);
       const replicas = cluster.walk("k");
       for (const [at, holder] of replicas.entries())
         for (const known of [at, (at + 2) % 3]) holdLease(holder, replicas[known], causes[known]);
@@ -112,7 +112,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     }
   },
   "a lossy node fails a conditional write rather than ask another coordinator"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const [first, , lossy] = cluster.walk("k");
     const init = { method: "PUT", headers: { "If-None-Match": "*" } };
     const create = () => cluster.sim.request(lossy.index, "/v1/kv/demo/k", init).status;
@@ -123,7 +123,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same(create(), 204);
   },
   "a lossy node fails a strong write rather than ask for another leader"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const [leader, , lossy] = cluster.walk("k", "strong");
     const put = () => cluster.sim.request(lossy.index, "/v1/kv/strong/k", { method: "PUT" }).status;
     lossy.setBucket("strong", { strong: true });
@@ -133,7 +133,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same(put(), 503);
   },
   "an older node is told never to skip this one in a lookup, and its revocation is confirmed"() {
-    const cluster = new ScriptedCluster(2);
+    const cluster = ScriptedCluster.ordinary(2);
     const [slow, older] = cluster.nodes;
     holdLease(slow, slow, "slow");
     const { aside, lease } = slow.parts.membership.slowNodes.topics;
@@ -145,7 +145,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same(slow.ask({ kind: "revoke", body: new Uint8Array(0) }, older).kind, "revoke");
   },
   "a suspected older node keeps its commands until it is down, even without a link to it"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const { sim } = cluster;
     const [older, next] = cluster.walk("k");
     const upgrade = announceRelease(sim, older.index, 11);
@@ -163,7 +163,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same(incr().status, 200);
   },
   "a node whose link stalls is asked again, without another late write"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const [asker, sick] = cluster.nodes;
     asker.local.peers.delayOf = () => ({ proven: NO_DELAY, possible: away(200) });
     asker.local.peers.onLate(sick.id);
@@ -174,7 +174,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
   },
 
   "a node that passes a write on is asked for its lease"() {
-    const cluster = new ScriptedCluster(4);
+    const cluster = ScriptedCluster.ordinary(4);
     const [sick, , , outsider] = cluster.walk("k");
     holdLease(sick, sick, "lossy");
     outsider.put("k", "v");
@@ -184,7 +184,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
 
   "a far lease is renewed seldom, and a lossy one every second"() {
     const [far, lossy] = ["far", "lossy"].map((cause) => {
-      const cluster = new ScriptedCluster(3);
+      const cluster = ScriptedCluster.ordinary(3);
       const [asker, sick] = cluster.nodes;
       const { calls } = cluster.sim.clusterOf(sick.index).membership.gossip;
       const { answer } = calls;
@@ -199,7 +199,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
   },
 
   "a brief wait for the disk does not replace the cause of a lossy lease"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const [asker, sick] = cluster.nodes;
     holdLease(sick, sick, "lossy");
     const lease = new OwnLease(sick.local, { ms: 30 }, { proven: away(500) });
@@ -207,7 +207,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
   },
 
   "a member's new link does not close its own knock"() {
-    const cluster = new ScriptedCluster(2);
+    const cluster = ScriptedCluster.ordinary(2);
     const [{ local }, other] = cluster.nodes;
     cluster.sim.world.network.disturb({ delayMs: 5 });
     const { peerAddress } = local.view.members.get(other.id).record;
@@ -220,7 +220,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
   },
 
   "a deletion by prefix keeps a later command whose value is dated before its start"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const { sim } = cluster;
     const [first, second] = cluster.walk("k");
     const count = () => JSON.parse(sim.request(first.index, ...INCR).text).result;
@@ -239,7 +239,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
   },
 
   "no command is dated back before the start of an older node's deletion"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const [first, older] = cluster.walk("k");
     announceRelease(cluster.sim, older.index, 11);
     older.local.data.replica.clock.tick(older.local.nowMs() + 400);

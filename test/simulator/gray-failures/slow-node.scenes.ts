@@ -6,6 +6,7 @@
 import { Prng } from "../../../src/base/prng.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import type { Scenes } from "../../planted/scenes.ts";
+import { withOrdinary } from "../../support/sim-requests.ts";
 
 export const TROUBLES = ["pauses", "processor", "disk"] as const;
 export type Trouble = (typeof TROUBLES)[number];
@@ -55,7 +56,10 @@ export class SlowNodeRun {
   #failures = 0;
 
   constructor(seed: number | string) {
-    this.cluster = new SimCluster(`slow/${seed}`, { nodes: 3, flags: { preset: "lan" } }).form();
+    this.cluster = withOrdinary(
+      new SimCluster(`slow/${seed}`, { nodes: 3, flags: { preset: "lan" } }).form(),
+      "plain",
+    );
     this.#prng = new Prng(`slow/${seed}`);
     this.slow = this.#prng.below(3);
     this.cluster.request(0, "/v1/buckets/strong", { method: "PUT", body: `{"strong":true}` });

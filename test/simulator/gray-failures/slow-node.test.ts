@@ -6,6 +6,7 @@ import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { clientBeside } from "../../support/client-beside.ts";
 import { freshSeeds } from "../../support/fresh-seeds.ts";
 import { TROUBLES, runSlowNode } from "./slow-node.scenes.ts";
+import { withOrdinary } from "../../support/sim-requests.ts";
 
 test.each(freshSeeds(TROUBLES.length).map((seed, at) => [TROUBLES[at]!, seed] as const))(
   "%s: the p99 through the other nodes is at most twice the calm one, and counts stay exact: seed %d",
@@ -13,7 +14,7 @@ test.each(freshSeeds(TROUBLES.length).map((seed, at) => [TROUBLES[at]!, seed] as
 );
 
 function withSlowDisks(...slow: number[]) {
-  const cluster = new SimCluster(`slow disks ${slow}`, { nodes: 3 }).form();
+  const cluster = withOrdinary(new SimCluster(`slow disks ${slow}`, { nodes: 3 }).form(), "app");
   for (const index of slow)
     cluster.machines[index]!.disk.faults.syncDelayMs = { min: 80, max: 120 };
   const write = (node: number, at: number) =>
@@ -71,7 +72,7 @@ test("every node names the slow one, also while that does not answer, and until 
 
 test("where all replicas of a key stand aside, unknown to each other, the first one coordinates", () => {
   const cluster = new SimCluster("two aside", { nodes: 3 }).form();
-  cluster.request(0, "/v1/buckets/pair", { method: "PUT", body: `{"n":2}` });
+  cluster.request(0, "/v1/buckets/pair", { method: "PUT", body: `{"n":2,"strong":false}` });
   cluster.world.run(1000);
   for (const index of [1, 2]) {
     const { id } = cluster.clusterOf(index).local;
@@ -102,7 +103,7 @@ test("the lease of a node ends with its restart, in which it has forgotten it", 
 });
 
 test("a command that outlasts the drain of its node is coordinated by the next replica", () => {
-  const cluster = new SimCluster("late command", { nodes: 3 }).form();
+  const cluster = withOrdinary(new SimCluster("late command", { nodes: 3 }).form(), "app");
   const first = cluster.ownersOf("app", "k")[0]!;
   const { id } = cluster.clusterOf(first).local;
   const { aside } = cluster.clusterOf(first).local.cluster;

@@ -92,7 +92,7 @@ export const CROWD_SCENES = {
     ok(endsMs.at(-1) <= 12, `the quiet task ended after ${endsMs.at(-1)} ms`);
   },
   "a crowd of listings waits, shows in the metric, and gets the advice to group"() {
-    const cluster = new ScriptedCluster(3, { flags: { partitions: "256" } });
+    const cluster = ScriptedCluster.ordinary(3, { flags: { partitions: "256" } });
     const { sim, nodes } = cluster;
     nodes[0].put("ann/1", "v");
     const pages = gauge(nodes[0].clients.listings, "list");
@@ -107,7 +107,7 @@ export const CROWD_SCENES = {
     match(sim.request(1, "/v1/cluster/findings").text, /listings-want-group.*demo:grouped/);
   },
   "a burst waits beyond the default timeout, but not beyond its own"() {
-    const cluster = new ScriptedCluster(3, { flags: { partitions: "256" } });
+    const cluster = ScriptedCluster.ordinary(3, { flags: { partitions: "256" } });
     cluster.intercept = () => 400;
     const statusesOf = (headers) => {
       const init = { method: "POST", body: '["KEYS","*"]', headers };
@@ -120,10 +120,10 @@ export const CROWD_SCENES = {
     same(statusesOf({ "X-Timeout": "2s" }), [200, 503]);
   },
   "a command on a large value has its cost on a node that forwards it"() {
-    const { sim, nodes } = new ScriptedCluster(3);
+    const { sim, nodes } = ScriptedCluster.ordinary(3);
     const body = (value: string) => JSON.stringify(["RPUSH", "list", value]);
     for (const [bucket, properties] of Object.entries({
-      plain: {},
+      plain: { strong: false },
       strong: { strong: true },
       cached: { cache: { bytesMax: 1 << 24 } },
     })) {
@@ -163,7 +163,7 @@ export const CROWD_SCENES = {
     }
   },
   "a coordinator turns a large rewrite back before it runs the command"() {
-    const cluster = new ScriptedCluster(4);
+    const cluster = ScriptedCluster.ordinary(4);
     const [coordinator, , , outsider] = cluster.walk("k");
     coordinator.put("k", "x".repeat(5000));
     const { replica } = coordinator.local.data;
@@ -174,7 +174,7 @@ export const CROWD_SCENES = {
     same([JSON.parse(text), minted], [{ result: 5001 }, [""]]);
   },
   "imports share their writes"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const writes = gauge(cluster.nodes[0].clients.keys, "write");
     const body = times(200, (at) => `{"key":"k${at}","value":"v"}`).join("\n");
     const sent = times(5, (at) =>
@@ -184,7 +184,7 @@ export const CROWD_SCENES = {
     same(writes.most, 96);
   },
   "exports take turns, and one that is not read gives way"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const [node] = cluster.nodes;
     node.put("a", "v");
     let begun = 0;
@@ -199,7 +199,7 @@ export const CROWD_SCENES = {
     ok(cluster.run(Promise.all(exports.map((keys) => keys.next()))).every(({ done }) => done));
   },
   "an export stops waiting when its client leaves, and does not look complete"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const [node] = cluster.nodes;
     node.put("a", "v");
     const begin = (signal?) =>

@@ -7,6 +7,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { REWRITING_BYTES_MAX, RewriteBudget } from "../../../src/quorum/rewrite-budget.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { SimRedis } from "../../support/sim-redis.ts";
+import { withOrdinary } from "../../support/sim-requests.ts";
 
 const times = (count: number, make) => Array.from({ length: count }, (_, at) => make(at));
 const COUNT = 60;
@@ -30,7 +31,11 @@ let shared: SimCluster | undefined;
 /** The tests share the cluster and the strings, because making them costs as much as a test. */
 function withValues(fill?: (cluster: SimCluster) => void): SimCluster {
   const cluster =
-    shared ?? new SimCluster("rewrites", { nodes: 3, flags: { redisMultiKey: "split" } }).form();
+    shared ??
+    withOrdinary(
+      new SimCluster("rewrites", { nodes: 3, flags: { redisMultiKey: "split" } }).form(),
+      "app",
+    );
   cluster.world.network.disturb({ bytesPerSecond: 0 });
   if (shared === undefined) setEach(cluster, "app", keysOf("k"));
   fill?.(cluster);
@@ -52,7 +57,11 @@ function pipeline(cluster: SimCluster, bucket: string, commands, route = "pipeli
 
 function withBucket(properties: object, nodes = 3): SimCluster {
   const cluster = new SimCluster("kinds", { nodes }).form();
-  const init = { method: "PUT", body: JSON.stringify(properties), headers: JSON_TYPE };
+  const init = {
+    method: "PUT",
+    body: JSON.stringify({ strong: false, ...properties }),
+    headers: JSON_TYPE,
+  };
   expect(cluster.request(0, "/v1/buckets/b", init).status).toBeLessThan(300);
   cluster.world.run(1000);
   return cluster;
@@ -143,7 +152,7 @@ test.each([
 test.each(["the Redis port", "a pipeline over HTTP", "touches"])(
   "waiting rewrites keep no other request out: %s",
   (way) => {
-    const cluster = new SimCluster("slots", { nodes: 3 }).form();
+    const cluster = withOrdinary(new SimCluster("slots", { nodes: 3 }).form(), "app");
     const keys = times(way === "touches" ? 200 : 400, (at) => `k${at}`);
     pipeline(
       cluster,

@@ -38,7 +38,7 @@ const WRITES = {
 
 /** A node whose writes are held up until `statusAfterwards`. */
 function stalledNode() {
-  const cluster = new ScriptedCluster(3);
+  const cluster = ScriptedCluster.ordinary(3);
   const { keys } = cluster.nodes[0].clients;
   const [write, { promise, resolve }] = [keys.write.bind(keys), Promise.withResolvers<void>()];
   keys.write = (...args) => promise.then(() => write(...args));
@@ -172,7 +172,7 @@ export const WAITING_SCENES = {
     same(statusAfterwards("k199"), 200);
   },
   "a batch that has waited for admission begins no further write after its client has left"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const { keys } = cluster.nodes[0].clients;
     const [write, crowd] = [keys.write.bind(keys), Promise.withResolvers<void>()];
     const controller = new AbortController();
@@ -192,7 +192,7 @@ export const WAITING_SCENES = {
     same([statusOf("k0"), statusOf("k199")], [200, 404]);
   },
   "an import repeats no write after its client has left"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const controller = new AbortController();
     let attemptCount = 0;
     cluster.nodes[0].clients.keys.write = async () => {
@@ -205,7 +205,7 @@ export const WAITING_SCENES = {
     same(attemptCount, 2);
   },
   "a restore that waits for a slot ends with its client, and does not count as complete"() {
-    const source = new ScriptedCluster(3);
+    const source = ScriptedCluster.ordinary(3);
     source.nodes[0].put("late", "v".repeat(20_000));
     const body = source.sim.request(0, "/v1/export/demo").text;
     const { cluster, send, statusAfterwards } = stalledNode();
@@ -258,7 +258,7 @@ export const WAITING_SCENES = {
   },
   "bodies that are still arriving hold no CPU budget"() {
     for (const write of [WRITES.upload, WRITES.patch, WRITES.batch, WRITES.redis, WRITES.import]) {
-      const cluster = new ScriptedCluster(3);
+      const cluster = ScriptedCluster.ordinary(3);
       const { path, ...init } = write("k");
       const headers = { ...init.headers, "Content-Length": "900000" };
       times(40, () => cluster.sim.send(0, path, { ...init, headers, body: new ReadableStream() }));

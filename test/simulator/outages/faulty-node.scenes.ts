@@ -19,7 +19,7 @@ const NOTICE_MS = 15_000;
 const FAULT_MS = 25_000;
 export const DNS_LATE_MS = 30_000;
 const JSON_BODY = { "Content-Type": "application/json" };
-const BUCKETS = { strong: { strong: true }, cache: { cache: {} } };
+const BUCKETS = { commands: { strong: false }, strong: { strong: true }, cache: { cache: {} } };
 
 export class FaultyNodeRun {
   readonly cluster: SimCluster;

@@ -118,7 +118,7 @@ test("a member that was passed over and returns as an older release is not ready
   expect(cluster.request(2, "/readyz").status).toBe(503);
 });
 
-test.each([{}, { strong: true }, { cache: {} }])(
+test.each([{ strong: false }, { strong: true }, { cache: {} }])(
   "a write that is forwarded to a node while it shuts down succeeds, in a bucket with %j",
   (properties) => {
     const cluster = new SimCluster("shutdown", { nodes: 3, flags: { preset: "lan" } }).form();

@@ -8,7 +8,7 @@ import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 import { ScriptedCluster, type ScriptedNode } from "../../support/scripted-cluster.ts";
 
 const KINDS = {
-  siblings: {},
+  siblings: { strong: false },
   lww: { conflicts: "lww" },
   strong: { strong: true },
   cache: { cache: { bytesMax: 2 ** 20, policy: "lru" } },

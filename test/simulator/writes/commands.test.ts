@@ -10,7 +10,7 @@ import { rejectLater } from "../../../src/base/concurrency/waiter.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { PeerError } from "../../../src/cluster/peers/peer-messages.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
-import { formed } from "../../support/sim-requests.ts";
+import { withOrdinary, formed } from "../../support/sim-requests.ts";
 
 const CLIENTS = 6;
 const DURATION_MS = 8000;
@@ -82,7 +82,7 @@ async function trouble(cluster: SimCluster, prng: Prng, untilMs: number): Promis
 }
 
 function run(seed: number | string, way: "count" | "countMany" = "count"): void {
-  const cluster = formed(`commands ${seed}`, { nodes: 5 });
+  const cluster = withOrdinary(formed(`commands ${seed}`, { nodes: 5 }), "app");
   const prng = new Prng(`commands ${seed}`);
   const counted = new Counted();
   const untilMs = cluster.nowMs + DURATION_MS;
@@ -111,7 +111,7 @@ test.each([2, 3])("counts are exact through all of it (seed %i)", (seed) => run(
 test.each([4, 5])("so are those of pipelines (seed %i)", (seed) => run(seed, "countMany"));
 
 test("of all that create a key one wins, and its value stays", () => {
-  const cluster = formed("creators", { nodes: 5 });
+  const cluster = withOrdinary(formed("creators", { nodes: 5 }), "app");
   const prng = new Prng("creators");
   const untilMs = cluster.nowMs + DURATION_MS;
   const winners = new Map();

@@ -12,7 +12,7 @@ const CREATE = put({ "If-None-Match": "*" });
 const INCR = { method: "POST", body: `["INCR","k"]` };
 
 function apart(nodes = 3) {
-  const cluster = new ScriptedCluster(nodes);
+  const cluster = ScriptedCluster.ordinary(nodes);
   cluster.sim.world.network.disturb({ delayMs: 5 });
   const [coordinator, forwarder, third, ...rest] = cluster.walk("k");
   const ask = (init = {}, node: ScriptedNode = forwarder, path = PATH) =>
@@ -89,7 +89,7 @@ export const EARLY_RESPONSE_SCENES: Record<string, () => void> = {
   },
   "two of five replicas are no quorum"() {
     const { cluster, coordinator, forwarder, third, rest, ask, early } = apart(5);
-    coordinator.setBucket("demo", { n: 5 });
+    coordinator.setBucket("demo", { n: 5, strong: false });
     for (const node of [third, ...rest]) node.mintAlone("k", "old");
     same(ask(CREATE).status, 412);
     cluster.intercept = ({ to, request }) =>

@@ -6,6 +6,7 @@ import type { Heard } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 import { ScriptedCluster, type ScriptedNode, every } from "../../support/scripted-cluster.ts";
+import { withOrdinary } from "../../support/sim-requests.ts";
 
 const SLOW = { mean: 5000, p95: 5000 };
 const statusOf = (heard: Heard) => (typeof heard === "string" ? heard : heard.status);
@@ -19,7 +20,7 @@ function membersOf(sim: SimCluster, node: number, key: string): string[] {
 }
 
 function scripted() {
-  const cluster = new ScriptedCluster(3);
+  const cluster = ScriptedCluster.ordinary(3);
   const { sim } = cluster;
   const [first, second, third] = cluster.walk("k");
   const add = ({ index }: ScriptedNode, member: string) => send(sim, index, ["SADD", "k", member]);
@@ -156,7 +157,7 @@ const RESTARTS = 3;
 
 /** Clients add members to two sets through all of four slow nodes, while the first replica of both restarts. */
 export function runBusyRestarts(seed: number): string {
-  const sim = new SimCluster(`busy restarts ${seed}`, { nodes: 4 }).form();
+  const sim = withOrdinary(new SimCluster(`busy restarts ${seed}`, { nodes: 4 }).form(), "demo");
   const prng = new Prng(`busy restarts ${seed}`);
   const names = Array.from({ length: 40 }, (_, at) => `set${at}`);
   const keys = names.filter((key) => sim.ownersOf("demo", key)[0] === 0).slice(0, 2);

@@ -7,6 +7,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { HutchClient } from "../../../src/client/index.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { simulatedPlatform } from "../../support/client-platform.ts";
+import { withOrdinary } from "../../support/sim-requests.ts";
 
 export const PAGE = `${import.meta.dir}/../../../docs/two-data-centres.md`;
 const ROUND_TRIP_MS = 150;
@@ -49,7 +50,7 @@ export function tableOfRoundTrips(): string {
     walSegmentBytes: "8MiB",
     memtableAgeMs: "1h",
   };
-  const sim = new SimCluster("round trips", { nodes: 4, flags }).form();
+  const sim = withOrdinary(new SimCluster("round trips", { nodes: 4, flags }).form(), "plain");
   sim.request(0, "/v1/buckets/strong", { method: "PUT", body: `{"strong":true}` });
   sim.request(0, "/v1/buckets/cache", { method: "PUT", body: `{"cache":{"bytesMax":1048576}}` });
   // Each partition gets its leader.

@@ -24,7 +24,7 @@ const EVERYTHING = {
 let cluster: ScriptedCluster;
 
 function start(count: number) {
-  cluster = new ScriptedCluster(count);
+  cluster = ScriptedCluster.ordinary(count);
   return cluster.walk("k").map((node) => clientOf(node));
 }
 

@@ -7,7 +7,7 @@ import { SimRedis } from "../../../support/sim-redis.ts";
 
 const REMEDY = "--value-bytes-max";
 
-describe.each([{}, { strong: true }, { cache: { bytesMax: "1MiB" } }])(
+describe.each([{ strong: false }, { strong: true }, { cache: { bytesMax: "1MiB" } }])(
   "in a bucket of %j",
   (kind) => {
     function site() {

@@ -42,7 +42,7 @@ function handedOver(properties: object) {
 
 export const MOVING_READ_SCENES: Record<string, () => void> = {
   "a state is on a majority before a read returns it"() {
-    const cluster = new ScriptedCluster(3);
+    const cluster = ScriptedCluster.ordinary(3);
     const [first, second] = cluster.walk("k");
     first.put("k", "old", { level: "ALL" });
     first.mintAlone("k", "new");
@@ -98,7 +98,7 @@ export const MOVING_READ_SCENES: Record<string, () => void> = {
   },
 
   "a hint does not complete the write-back of a read that counts only replicas"() {
-    const cluster = new ScriptedCluster(5);
+    const cluster = ScriptedCluster.ordinary(5);
     const [first, second, third, fallback] = cluster.walk("k");
     first.put("k", "old", { level: "ALL" });
     cluster.down(third);
