@@ -1,7 +1,7 @@
 /**
- * Draws a key for `RANDOMKEY`, without listing all keys. It walks down the trie of the keys, along a random branch, until
- * the keys that are left fit into a page. Each step lengthens the prefix, so there are no more steps than a key has
- * bytes. Every key can be drawn, but not with the same probability.
+ * Draws a key for `RANDOMKEY`, without listing all keys. It walks down the trie of the keys, along a random branch,
+ * until the keys that are left fit into a page. Each step lengthens the prefix, so there are no more steps than a key
+ * has bytes. Every key can be drawn, but not with the same probability.
  */
 import { FIRST_PAGE, type ListRequest } from "../quorum/operation.ts";
 import { costOfPage } from "../quorum/call-cost.ts";

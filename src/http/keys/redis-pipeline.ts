@@ -1,9 +1,9 @@
 /**
  * Pipelines and transactions over HTTP.
  *
- * Only the bytes of its body limit a pipeline. It runs in windows, each of which ends before the next one begins, so the
- * commands on a key keep their order, and the work in flight is bounded. No further window begins after the client has
- * left, because it could undo the client's later writes.
+ * Only the bytes of its body limit a pipeline. It runs in windows, each of which ends before the next one begins, so
+ * the commands on a key keep their order, and the work in flight is bounded. No further window begins after the client
+ * has left, because it could undo the client's later writes.
  */
 import { isReading } from "../../redis/commands/command-table.ts";
 import { type CommandQueue, mistakeIn } from "../../redis/connection/command-queue.ts";
