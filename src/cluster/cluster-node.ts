@@ -28,7 +28,6 @@ import { healBucketTable } from "./whole-buckets/bucket-changes/bucket-recovery.
 import { BucketExchange } from "./local/node/bucket-exchange.ts";
 import type { LocalNode } from "./local/node/local-node.ts";
 import { MechanismList } from "./local/node/mechanism.ts";
-import { rememberedTopics } from "./local/node/remembered-versions.ts";
 import { NodePeerHandler } from "./peer-handler.ts";
 import type { PeerClient } from "./peers/peer-client.ts";
 import type { PeerReply, PeerRequest, Sender } from "./peers/peer-messages.ts";
@@ -123,7 +122,6 @@ export class ClusterNode {
       this.cursors,
       this.scripts,
       { topics: missedTopics(node, antiEntropy.answers, clients.feed.clock) },
-      { topics: rememberedTopics(node) },
       // `node.ts` stops the channels and defines their metrics, also for a lone node.
       { topics: this.channels.topics },
     ]);

@@ -101,9 +101,6 @@ export class NodePeerHandler {
         return this.hint(request);
       case "hints-held":
         return this.hintsHeld(request, from);
-      case "scan":
-      case "list":
-      case "resume":
       case "range":
         return this.clients.listing.answers.answer(request, budgetMs);
       case "status":
@@ -244,7 +241,7 @@ export class NodePeerHandler {
       return detour(stopping, waiter, () => this.coordinate(message, sender, budgetMs, waiter));
     request.isFirstAttempt = kind === "first";
     if (trace !== undefined) request.trace = trace;
-    const reply = new ForwardedReply(request.value, sender, waiter);
+    const reply = new ForwardedReply(request.value, waiter);
     this.clients.keys.writes.coordinate(message, budgetMs, reply);
   }
 

@@ -29,12 +29,10 @@ import type {
   PeerRequest,
   Sender,
 } from "../cluster/peers/peer-messages.ts";
-import { CAPABILITIES } from "../cluster/peers/capabilities.ts";
 import { type Hello, VERSIONS } from "../cluster/peers/peer-protocol.ts";
 import { NO_CLUSTER } from "../cluster/peers/peer-refusal.ts";
 import { PeerServer } from "../cluster/peers/peer-server.ts";
 import { traceAnswer } from "../cluster/peers/peer-trace.ts";
-import { MERGING_FORMAT } from "../cluster/local/replica/merging-format.ts";
 import { firstView } from "../cluster/local/view/alone.ts";
 import { ViewHolder } from "../cluster/local/view/view-holder.ts";
 import type { Config } from "../config.ts";
@@ -48,7 +46,6 @@ import { LayoutState } from "../ring/layout-state.ts";
 import { lastAliveMs } from "../storage/alive-mark.ts";
 import type { DataDirectory } from "../storage/data-directory.ts";
 import type { Store } from "../storage/store.ts";
-import { GROUPED_FORMAT } from "../cluster/local/buckets/grouped-format.ts";
 
 export class ClusterBootstrap implements PeerHandler {
   readonly #ports: NodePorts;
@@ -101,14 +98,8 @@ export class ClusterBootstrap implements PeerHandler {
   #hello(): Hello {
     const { clusterId, nodeId, isFormed, generation } = this.#directory.identity;
     const id = hex(nodeId);
-    // Peers that would take the records of this store for corrupt, or misplace them, are refused.
-    const format = this.#cluster?.local.store.format ?? 0;
-    const forRecords = format >= MERGING_FORMAT ? CAPABILITIES.crdts.version : VERSIONS.min;
     return {
-      versions: {
-        ...VERSIONS,
-        min: format >= GROUPED_FORMAT ? CAPABILITIES.groups.version : forRecords,
-      },
+      versions: VERSIONS,
       purpose: "member",
       clusterId: isFormed ? clusterId : NO_CLUSTER,
       clusterName: this.#own.cluster,

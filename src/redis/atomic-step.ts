@@ -5,8 +5,6 @@
  *
  *   MULTI version count words... count words...    replies with a list, or with null where the version differs
  *   TAKE key version                               deletes the key; for `rename.ts`
- *
- * An older node refuses both as unknown commands, and changes nothing.
  */
 import type { KeyState } from "../quorum/operation.ts";
 import { CommandError } from "./reply.ts";
@@ -47,11 +45,4 @@ export function stepIn(words: readonly string[]): Step {
     commands.push(words.slice(at, (at += count)));
   }
   return { version: words[1] ?? ANY_VERSION, commands };
-}
-
-/** The key's coordinator runs an older version. */
-export function isUnknownStep(thrown: unknown): boolean {
-  return (
-    thrown instanceof CommandError && /^ERR unknown command '(MULTI|TAKE)'$/.test(thrown.message)
-  );
 }

@@ -54,8 +54,6 @@ import { costOfBytes, costOfCommand, costOfState } from "../quorum/call-cost.ts"
 /** The interface that the commands need from a node. */
 export interface CommandStore {
   readonly keys: {
-    /** Every node is known to run atomic steps (`atomic-step.ts`). Absent if that is unknown. */
-    readonly knowsSteps?: boolean;
     /**
      * min(bucket's n, nodes in the layout): the base for consistency levels. While n changes, the one
      * that holds now.
@@ -547,7 +545,7 @@ function limitedTo<Taken>(bytesMax: number, take: Take<Taken>): Take<Taken> {
   };
 }
 
-/** For a call that only reads the value. Nodes of every version take it. */
+/** For a call that only reads the value. */
 function bareEntry(entry: StoredEntry): StoredEntry {
   return { ...wholeEntry(entry), traits: undefined };
 }

@@ -5,7 +5,7 @@
  *   commands  count varint, each: count varint, texts
  *   others    count varint, each: key text, value u8 (0 for none): content type text, expiry varint, bytes
  *   traits    of each other key with a value: u8 (0 for none), encoding text, metadata, form u8. Left out where none
- *             has any. An older node refuses a call with traits, and so cannot copy a value without them.
+ *             has any.
  */
 import { DecodeError } from "../base/encoding/byte-reader.ts";
 import { TEXT_BYTES_MAX } from "../base/encoding/message-fields.ts";

@@ -8,7 +8,7 @@
  * Invariants: the source is deleted only when the target has a copy, and every write that the source has acknowledged
  * is in the target when `RENAME` replies. Of two clients that rename one key, one gets `no such key`.
  */
-import { ANY_VERSION, TAKE, isUnknownStep, liveVersion } from "./atomic-step.ts";
+import { ANY_VERSION, TAKE, liveVersion } from "./atomic-step.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import { CommandError, OK, type Reply } from "./reply.ts";
 import type { StoredEntry } from "./values/stored-entry.ts";
@@ -44,7 +44,7 @@ export class Rename {
       if (copy === "exists") return 0;
       if (copy === "changed") continue;
       this.#bucket = bucket.withoutQuota();
-      const taken = await this.#take(source.version);
+      const taken = await this.#bucket.mint([TAKE, this.#source, source.version], [this.#source]);
       // A copy that was written regardless may have replaced more than what was read.
       if (taken === null) throw await this.#undo(target.entry, version && copy.version);
       if (typeof taken === "string") await this.#rewrite(takenEntry(taken));
@@ -59,25 +59,9 @@ export class Rename {
   ): Promise<{ readonly version: string } | "exists" | "changed"> {
     const copy = ["COPY", this.#source, this.#target, ...(mayReplace ? ["REPLACE"] : [])];
     const others = [{ key: this.#source, entry }];
-    try {
-      const { reply, context } = await this.#bucket.step(this.#target, copy, version, others);
-      if (reply === undefined) return "changed";
-      return reply === 0 ? "exists" : { version: liveVersion(context) };
-    } catch (thrown) {
-      if (!isUnknownStep(thrown)) throw thrown;
-      // An older node cannot compare versions, so this copy cannot be undone.
-      const copied = await this.#copy(entry, ANY_VERSION, mayReplace);
-      return copied === "exists" ? copied : { version: ANY_VERSION };
-    }
-  }
-
-  async #take(version: string): Promise<Reply> {
-    try {
-      return await this.#bucket.mint([TAKE, this.#source, version], [this.#source]);
-    } catch (thrown) {
-      if (isUnknownStep(thrown)) return this.#bucket.run(["DEL", this.#source]);
-      throw thrown;
-    }
+    const { reply, context } = await this.#bucket.step(this.#target, copy, version, others);
+    if (reply === undefined) return "changed";
+    return reply === 0 ? "exists" : { version: liveVersion(context) };
   }
 
   /** This node now has the only copy of the latest writes. Where the target fails, they go back to the source. */

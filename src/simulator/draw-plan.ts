@@ -28,8 +28,6 @@ const KEY_CHANCE = 0.3;
 const FAR_CHANCE = 0.15;
 const DISTANCES_MS = [2, 4, 8, 20];
 const OLDER_NODE_CHANCE = 0.15;
-/** The peer protocols of 0.7.0 to 0.11.0. */
-const OLDER_PROTOCOLS = [12, 13, 14, 15];
 /** The share of the changes that are of the rarer kinds. */
 const RARE_CHANGE_CHANCE = 0.45;
 const NODES_MAX = 6;
@@ -78,7 +76,6 @@ export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan
     ...(prng.fork("key").chance(KEY_CHANCE) && { hasKey: true }),
     ...(older.chance(OLDER_NODE_CHANCE) && {
       olderNodes: [older.below(nodes)],
-      olderProtocol: older.pick(OLDER_PROTOCOLS),
     }),
     downAtOnceMax: prng.fork("down").pick([1, 1, 2]),
     knobs: drawKnobs(prng.fork("knobs"), outline, changes),

@@ -19,8 +19,6 @@ import { SETTING_KEYS } from "../config.ts";
 import { isTrigger } from "./triggers.ts";
 
 export const PLAN_FORMAT = 1;
-/** The peer protocol of 0.7.0. */
-export const OLDER_PROTOCOL_DEFAULT = 12;
 
 /** The faults of machines, disks and the network, each with a description. */
 export const FAULT_WORDS = {
@@ -373,9 +371,9 @@ export const planSchema = z.strictObject({
   nodesPerHost: count.min(1).optional(),
   /** The nodes have a cluster key. */
   hasKey: z.boolean().optional(),
-  /** The founding nodes that announce the peer protocol of an earlier release. */
+  /** The founding nodes that announce the peer protocol of the previous release. */
   olderNodes: z.array(count).optional(),
-  /** That protocol, by default `OLDER_PROTOCOL_DEFAULT`. */
+  /** Retired: a plan of an earlier release may have it. */
   olderProtocol: count.optional(),
   /** Nodes that are killed, or whose disk is lost, at the same time. */
   downAtOnceMax: count,

@@ -9,14 +9,7 @@
  *   clients   puts  deletes  gets  keys
  *   c0           1        0     1     1
  */
-import {
-  type Change,
-  type Fault,
-  OLDER_PROTOCOL_DEFAULT,
-  type Plan,
-  type PlannedClient,
-  type Step,
-} from "./plan.ts";
+import { type Change, type Fault, type Plan, type PlannedClient, type Step } from "./plan.ts";
 
 /** The sizes that shrinking reduces. */
 export interface PlanSizes {
@@ -72,13 +65,18 @@ function featureLines({
   features = [],
   parameters = {},
   olderNodes = [],
-  olderProtocol = OLDER_PROTOCOL_DEFAULT,
+  olderProtocol,
 }: Plan): string[] {
   const bounds = Object.entries(parameters).map(([name, value]) => `${name}=${value}`);
   return [
     ...(features.length === 0 ? [] : [`features ${features.map(({ name }) => name).join(", ")}`]),
     ...(bounds.length === 0 ? [] : [`bounds ${bounds.join(" ")}`]),
-    ...olderNodes.map((index) => `node ${index + 1} announces peer protocol ${olderProtocol}`),
+    ...olderNodes.map(
+      (index) => `node ${index + 1} announces the peer protocol of the previous release`,
+    ),
+    ...(olderProtocol === undefined
+      ? []
+      : ["warning: olderProtocol is retired, and has no effect"]),
   ];
 }
 

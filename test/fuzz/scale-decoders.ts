@@ -15,7 +15,6 @@ import {
 import { NEWCOMERS } from "../../src/cluster/membership/layout/join-admission.ts";
 import { OUTAGE_REPORT } from "../../src/cluster/membership/layout/removal-conditions.ts";
 import { PAST_REMOVALS } from "../../src/cluster/membership/layout/removal-log.ts";
-import { REMEMBERED } from "../../src/cluster/local/node/remembered-versions.ts";
 import * as message from "../../src/cluster/membership/scale/load-message.ts";
 import { whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
@@ -24,7 +23,6 @@ import {
   CHANNEL_QUESTION,
 } from "../../src/cluster/whole-buckets/broadcast/shared-channels.ts";
 import { STRAIN_ANSWER } from "../../src/cluster/interface/admin/strain.ts";
-import { ASIDE_ANSWER, ASIDE_QUESTION } from "../../src/cluster/membership/aside-messages.ts";
 
 const part = fc.nat(1000).map((thousandths) => thousandths / 1000);
 const span = fc.record({ busy: part, requests: fc.nat(100_000), memory: part });
@@ -127,16 +125,6 @@ export const SCALE_DECODERS: readonly Decoder[] = [
     refusals: ["decode"],
   }),
   decoder({
-    name: "remembered versions of members",
-    covers: ["cluster/local/node/remembered-versions.ts REMEMBERED"],
-    valid: fc
-      .array(fc.record({ id: fc.stringMatching(/^[0-9a-f]{16}$/), version: fc.nat(255) }))
-      .map(REMEMBERED.encode),
-    decode: REMEMBERED.decode,
-    encode: REMEMBERED.encode,
-    refusals: ["decode"],
-  }),
-  decoder({
     name: "question about channels",
     covers: ["cluster/whole-buckets/broadcast/shared-channels.ts CHANNEL_QUESTION"],
     valid: fc
@@ -178,13 +166,6 @@ export const SCALE_DECODERS: readonly Decoder[] = [
       })
       .map(CHANNEL_ANSWER.encode),
     ...CHANNEL_ANSWER,
-    refusals: ["decode"],
-  }),
-  decoder({
-    name: "question to a slow node",
-    covers: ["cluster/membership/aside-messages.ts ASIDE_QUESTION"],
-    valid: fc.record({ delayMs: fc.nat() }).map(ASIDE_QUESTION.encode),
-    ...ASIDE_QUESTION,
     refusals: ["decode"],
   }),
   decoder({
@@ -245,19 +226,12 @@ export const SCALE_DECODERS: readonly Decoder[] = [
     valid: fc
       .record({
         delayMs: fc.nat(),
-        deadBytes: fc.option(fc.nat(), { nil: undefined }),
+        deadBytes: fc.nat(),
         refusedLastMinute: fc.nat(),
         slowNodes: fc.array(fc.stringMatching(/^[0-9a-f]{16}$/), { maxLength: 3 }),
       })
       .map(STRAIN_ANSWER.encode),
     ...STRAIN_ANSWER,
-    refusals: ["decode"],
-  }),
-  decoder({
-    name: "answer of a slow node",
-    covers: ["cluster/membership/aside-messages.ts ASIDE_ANSWER"],
-    valid: fc.record({ leaseMs: fc.nat(), hasDoubts: fc.boolean() }).map(ASIDE_ANSWER.encode),
-    ...ASIDE_ANSWER,
     refusals: ["decode"],
   }),
   decoder({

@@ -1,7 +1,6 @@
 /** The messages about the sizes of buckets. */
 import fc from "fast-check";
 import {
-  DATED_SIZES_ANSWER,
   SIZES_ANSWER,
   SIZES_QUESTION,
 } from "../../src/cluster/whole-buckets/sizes/size-messages.ts";
@@ -10,8 +9,7 @@ import { LARGE_PARTITIONS } from "../../src/cluster/local/node/large-partitions.
 
 const bucket = fc.constantFrom("a", "orders");
 const amounts = { bucket, keys: fc.nat(), bytes: fc.nat(), partitions: fc.nat(65_536) };
-const share = fc.record(amounts);
-const datedShare = fc.record({ ...amounts, ageMs: fc.nat() });
+const share = fc.record({ ...amounts, ageMs: fc.nat() });
 
 export const SIZE_DECODERS: readonly Decoder[] = [
   decoder({
@@ -30,13 +28,6 @@ export const SIZE_DECODERS: readonly Decoder[] = [
     valid: fc.array(share, { maxLength: 3 }).map(SIZES_ANSWER.encode),
     decode: SIZES_ANSWER.decode,
     encode: SIZES_ANSWER.encode,
-    refusals: ["decode"],
-  }),
-  decoder({
-    name: "sizes of buckets with their ages",
-    covers: ["cluster/whole-buckets/sizes/size-messages.ts"],
-    valid: fc.array(datedShare, { maxLength: 3 }).map(DATED_SIZES_ANSWER.encode),
-    ...DATED_SIZES_ANSWER,
     refusals: ["decode"],
   }),
   decoder({

@@ -34,8 +34,6 @@ type NodeParts = NodeWith<"identity" | "config" | "clock" | "logger" | "buckets"
 
 const GREET_EVERY_MS = 2000;
 const GREET_TIMEOUT_MS = 3000;
-/** An older cluster is asked this often whether it has been upgraded. */
-const ASK_AGAIN_MS = 20_000;
 
 export type FarState = "waiting" | "down" | "refused" | "up";
 
@@ -52,9 +50,8 @@ export class FarCluster {
   state: FarState = "waiting";
   /** The reason why the link is refused or down; "" otherwise. */
   why = "";
-  /** `undefined` until the cluster has said so. An older release ignores the later expiry of a touch. */
-  mergesTouches: boolean | undefined = undefined;
-  #askAgainMonoMs = -Infinity;
+  /** The cluster has said so. A release before 0.5.0 would ignore the later expiry of a touch. */
+  #mergesTouches = false;
   /** Called when the link comes up. */
   onUp: () => void = () => undefined;
   /** Called after each successful greeting while the link is up. */
@@ -109,6 +106,9 @@ export class FarCluster {
       try {
         const answer = await this.#ask({ kind: "greet", looks }, GREET_TIMEOUT_MS);
         const greeting = GREETING.decode(answer);
+        this.#mergesTouches ||= MERGES_TOUCHES.decode(
+          await this.#ask({ kind: "touches" }, GREET_TIMEOUT_MS),
+        );
         this.#met(greeting);
         return greeting;
       } catch (thrown) {
@@ -129,25 +129,12 @@ export class FarCluster {
     const namesUs = greeting.links.some((id) => equalBytes(id, identity.clusterId));
     this.#become(namesUs ? "up" : "waiting", "");
     if (namesUs && !this.greetings.isStopped) this.onMet();
-    if (this.mergesTouches !== true && !this.greetings.isStopped) void this.#askForTouches();
-  }
-
-  /** Never rejects. After a failure, the next greeting asks again. */
-  async #askForTouches(): Promise<void> {
-    const { clock, logger } = this.#node;
-    if (clock.monoMs() < this.#askAgainMonoMs) return;
-    try {
-      this.mergesTouches = MERGES_TOUCHES.decode(
-        await this.#ask({ kind: "touches" }, GREET_TIMEOUT_MS),
-      );
-      this.#askAgainMonoMs = clock.monoMs() + ASK_AGAIN_MS;
-    } catch (thrown) {
-      logger.debug("link_version_unknown", { bucket: this.bucket, reason: messageOf(thrown) });
-    }
   }
 
   /** The reason why the two buckets cannot be linked; "" if they can. */
   #objection({ cluster, conflicts, nowMs }: Greeting): string {
+    if (!this.#mergesTouches)
+      return "a member of it runs a release before 0.5.0; upgrade or remove that member";
     const { identity, config, buckets } = this.#node;
     if (equalBytes(cluster, identity.clusterId))
       return "it is this cluster, or a copy of it; link to a cluster that was created separately";

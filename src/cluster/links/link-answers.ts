@@ -53,8 +53,7 @@ export class LinkAnswers {
     const question = readSent(() => LINK_QUESTION.decode(body));
     const { ask } = question;
     if (ask.kind === "greet") return GREETING.encode(await this.#greeting(bucketName, ask.looks));
-    if (ask.kind === "touches")
-      return MERGES_TOUCHES.encode(this.#node.cluster.versions.allHave("touches"));
+    if (ask.kind === "touches") return MERGES_TOUCHES.encode(true);
     this.#expectLinked(bucketName, question);
     const { linkTimeoutMs } = this.#node.config;
     const bucket = this.#node.buckets.served(bucketName);

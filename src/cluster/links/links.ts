@@ -85,16 +85,6 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     throw new HutchError("unavailable", `Cannot ask each cluster: ${why}`, { data: { clusters } });
   }
 
-  expectTouches({ name }: Bucket): void {
-    for (const { far } of this.#table.of(name)) {
-      if (far.mergesTouches === true) continue;
-      const start = `Cannot touch the key yet: the linked cluster ${far.name}`;
-      throw far.mergesTouches === false
-        ? new HutchError("not-implemented", `${start} runs an older version; upgrade it first`)
-        : new HutchError("unavailable", `${start} has not reported its version`);
-    }
-  }
-
   tell(
     { place, key, request, deadlineMonoMs }: PendingWrite,
     { record, nowMs }: CoordinatedWrite,

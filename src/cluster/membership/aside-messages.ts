@@ -27,7 +27,7 @@ const question = struct({
 const answer = struct({
   /** 0 for a node that does not stand aside. */
   leaseMs: varint,
-  /** Only a node without `claims` reads these two. They can forbid its lookups to skip the sender. */
+  /** These two have their place on the wire, but no node reads them. */
   hasDoubts: flag,
   doubted: bytesUpTo(DOUBT_FILTER_BYTES),
   cause: choice(ASIDE_CAUSES, "cause"),
@@ -41,7 +41,3 @@ export type LeaseAnswer = ValueOf<typeof answer>;
 /** These travel in datagrams, and at a broken link also through a relay. */
 export const LEASE_QUESTION = message(question, FORMAT);
 export const LEASE_ANSWER = message(answer, FORMAT);
-
-/** A node without `networkLeases` knows only these, which travel on the link. */
-export const ASIDE_QUESTION = message(struct({ delayMs: varint }), FORMAT);
-export const ASIDE_ANSWER = message(struct({ leaseMs: varint, hasDoubts: flag }), FORMAT);

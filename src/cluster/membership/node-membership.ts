@@ -21,7 +21,6 @@ import type { BucketExchange } from "../local/node/bucket-exchange.ts";
 import type { ClockCheck } from "../local/clocks/clock-check.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { LINKS_KEPT, type PeerClient } from "../peers/peer-client.ts";
-import { has } from "../peers/capabilities.ts";
 import { AddressSurvey } from "./address-survey.ts";
 import { DuplicateNodeGuard } from "./duplicate-node-guard.ts";
 import { GossipService } from "./gossip-service.ts";
@@ -134,8 +133,7 @@ export class NodeMembership implements Mechanism {
 
   /**
    * False for a syncing member that this node cannot call, because it would miss all further writes. In a large cluster
-   * only a link that has failed is tried, so that a start does not open a link from every node. Also false for a member
-   * that was passed over and runs a release that cannot learn of that, and so stays fenced.
+   * only a link that has failed is tried, so that a start does not open a link from every node.
    */
   async mayServe(member: NodeId): Promise<boolean> {
     const { node, peers } = this;
@@ -143,8 +141,7 @@ export class NodeMembership implements Mechanism {
     if (!planned.has(member)) return true;
     const isFenced = state.isStale(member);
     if (planned.size > LINKS_KEPT && !isFenced && !peers.cannotCall(member)) return true;
-    if (!(await peers.callBack(member, CALL_BACK_MS))) return false;
-    return !isFenced || has(peers.versionsOf(member)?.max, "passingOver");
+    return peers.callBack(member, CALL_BACK_MS);
   }
 
   /** Tells the other nodes to send no more requests to this one, once its writes have ended. */

@@ -5,7 +5,6 @@
 import type { NodeId } from "../../gossip/member.ts";
 import type { Layout } from "../../ring/layout.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
-import { has } from "../peers/capabilities.ts";
 import { ECHO_WAIT_MS_MAX, WORSE_RATIO } from "../peers/health/aside-verdict.ts";
 import {
   type Delay,
@@ -92,9 +91,9 @@ export class OwnNetwork {
    * only proof that a new loss is not this node's.
    */
   #nextEchoed(count: number, except?: NodeId): NodeId[] {
-    const { versions, aside } = this.#node.cluster;
+    const { aside } = this.#node.cluster;
     const able = this.#neighbours()
-      .filter((node) => node !== except && has(versions.of(node), "networkLeases"))
+      .filter((node) => node !== except)
       .toArray();
     const fit = able.filter((node) => (aside.leaseOf(node)?.delayMs ?? 0) < ECHO_WAIT_MS_MAX);
     const next = fit.slice(0, count).map(() => fit[this.#echoCount++ % fit.length]!);

@@ -9,19 +9,15 @@
  * Several nodes may stand aside. If all replicas of a key do, the first one coordinates
  * (`replicated/coordinate-put.ts`).
  */
-import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Metrics } from "../../base/telemetry/metrics.ts";
 import { type NodeId, generationOf } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import type { Mechanism } from "../local/node/mechanism.ts";
-import { has } from "../peers/capabilities.ts";
 import { LOSSY_TAIL_MS } from "../peers/health/aside-verdict.ts";
 import type { OwnDelay } from "../peers/health/own-delay.ts";
 import { type Topics, hear } from "../peers/topics.ts";
 import {
-  ASIDE_ANSWER,
-  ASIDE_QUESTION,
   LEASE_ANSWER,
   LEASE_QUESTION,
   type LeaseAnswer,
@@ -38,8 +34,6 @@ const FAR_RENEWAL_MS = 10_000;
 const ASK_TIMEOUT_MS = 3000;
 /** The wait before a datagram is repeated, by the cause that is known. A slow node would only get more work. */
 const REPEAT_MS = { none: 300, slow: 1500, far: 500, lossy: 100 } as const;
-/** A very slow node often has its circuit breaker open. A request on the link then waits, in steps of this length. */
-const RETRY_MS = 100;
 /** The nodes without a lease that are asked at a time. A further one waits for its next late reply. */
 export const ASKED_MAX = 16;
 /** The requests to a node whose link stalls, but which grants no lease. The next late reply starts over. */
@@ -60,17 +54,9 @@ interface Asked {
   lossMs: number;
 }
 
-type Granted = Pick<LeaseAnswer, "leaseMs"> & Partial<LeaseAnswer>;
-
 export class SlowNodes implements Mechanism {
   readonly topics: Topics = {
-    aside: async (body, from) => {
-      const question = withoutNetwork(ASIDE_QUESTION.decode(body).delayMs);
-      return ASIDE_ANSWER.encode(await this.#lease.grant(from, question));
-    },
     lease: (body, from) => this.#answer(body, from),
-    // The write of an older node waits for this response. No lookup skips such a node, so nothing is left to revoke.
-    revoke: async () => EMPTY_BYTES,
   };
   readonly #node: LocalNode;
   readonly #delay: OwnDelay;
@@ -124,7 +110,7 @@ export class SlowNodes implements Mechanism {
   #lostPing(peer: NodeId): void {
     const { clock, cluster } = this.#node;
     if (clock.monoMs() < this.#pingsIgnoredUntilMs && !cluster.aside.has(peer)) return;
-    if (has(cluster.versions.of(peer), "networkLeases")) this.#noteSign(peer, "lossMs");
+    this.#noteSign(peer, "lossMs");
   }
 
   #noteSign(peer: NodeId, sign: "lateMs" | "lossMs"): void {
@@ -168,7 +154,6 @@ export class SlowNodes implements Mechanism {
   #maySoonStandAside(peer: NodeId, { lossMs }: Asked): boolean {
     const { clock, cluster, peers, view } = this.#node;
     if (cluster.aside.has(peer) || !view.isUp(peer)) return false;
-    if (!has(cluster.versions.of(peer), "networkLeases")) return false;
     if (clock.monoMs() - lossMs < SURVEY_MS) return true;
     return (peers.delayOf(peer)?.possible.tailMs ?? 0) >= LOSSY_TAIL_MS;
   }
@@ -179,21 +164,18 @@ export class SlowNodes implements Mechanism {
     const askedGeneration = generation();
     const sentMs = clock.monoMs();
     const isSuspect = sentMs - Math.max(asked.lateMs, asked.lossMs) < LATE_FOR_MS;
-    const granted = has(cluster.versions.of(peer), "networkLeases")
-      ? await this.#askByDatagram(peer, isSuspect)
-      : await this.#askOnLink(peer);
+    const granted = await this.#askByDatagram(peer, isSuspect);
     if (granted === undefined || generation() !== askedGeneration) return;
-    const { leaseMs, losesPackets, cause = "slow", delayMs } = granted;
-    if (isSuspect && losesPackets === true) {
+    const { leaseMs, losesPackets, cause, delayMs } = granted;
+    if (isSuspect && losesPackets) {
       // A lease must not renew itself, or all of its holders would send echoes as long as any loss lasts.
       if (leaseMs === 0) asked.lossMs = clock.monoMs();
       this.#network.surveyLoss("whole");
     }
-    const verdict = delayMs === undefined ? {} : { cause, delayMs };
-    cluster.aside.set(peer, { ...verdict, untilMs: sentMs + leaseMs - MARGIN_MS });
+    cluster.aside.set(peer, { cause, delayMs, untilMs: sentMs + leaseMs - MARGIN_MS });
   }
 
-  async #askByDatagram(peer: NodeId, isSuspect: boolean): Promise<Granted | undefined> {
+  async #askByDatagram(peer: NodeId, isSuspect: boolean): Promise<LeaseAnswer | undefined> {
     const network = isSuspect ? await this.#network.possibleWithout(peer) : undefined;
     const link = this.#node.peers.delayOf(peer)?.proven;
     const { lossPercent } = this.#network;
@@ -215,16 +197,6 @@ export class SlowNodes implements Mechanism {
       "client",
     );
     return (await Promise.race([direct, around])) ?? direct;
-  }
-
-  async #askOnLink(peer: NodeId): Promise<Granted | undefined> {
-    const { clock, peers } = this.#node;
-    for (let waitedMs = 0; !peers.isReachable(peer); waitedMs += RETRY_MS) {
-      if (waitedMs >= ASK_TIMEOUT_MS || this.#isStopped) return undefined;
-      await clock.sleep(RETRY_MS);
-    }
-    const body = ASIDE_QUESTION.encode({ delayMs: Math.round(this.#ownMs) });
-    return hear(peers, peer, { topic: "aside", body }, ASIDE_ANSWER, ASK_TIMEOUT_MS, "client");
   }
 
   /** A node that stands aside for its network has little to do, and would make the busy ones look slow. */

@@ -39,14 +39,16 @@ import {
   type SideEntry,
 } from "./peer-messages.ts";
 
-/** Frozen: the codes are on the wire. 0 is never used, 127 wraps another request, and codes from 128 on are replies. */
+/**
+ * Frozen: the codes are on the wire, and the gaps are not used again. 127 wraps another request, and codes from 128 on
+ * are replies.
+ */
 export const REQUEST_CODES = {
   read: 1,
   merge: 2,
   hint: 3,
   coordinate: 4,
   "hints-held": 5,
-  scan: 6,
   exchange: 7,
   status: 8,
   knock: 9,
@@ -63,23 +65,18 @@ export const REQUEST_CODES = {
   table: 20,
   fence: 21,
   channels: 22,
-  aside: 23,
   strain: 24,
   insist: 25,
   ship: 26,
   first: 27,
   sizes: 28,
-  versions: 29,
   clock: 31,
   horizon: 30,
   losses: 32,
   point: 40,
-  list: 33,
   outage: 34,
   missed: 35,
-  revoke: 36,
   page: 37,
-  resume: 38,
   range: 41,
   partitions: 42,
   relay: 43,

@@ -18,7 +18,6 @@ import type { Stage } from "../../base/concurrency/stages.ts";
 import { type Waiter, rejectLater } from "../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { CallTable } from "./call-table.ts";
-import { has } from "./capabilities.ts";
 import { type Compressed, PLAIN_BYTES_MAX, compressedOf } from "./compressed-records.ts";
 import { LinkDelay } from "./health/link-delay.ts";
 import { Breaker } from "./health/peer-breaker.ts";
@@ -257,13 +256,10 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.context.turn.add(this);
   }
 
-  /** Only an open link knows the version of its peer, which may have been downgraded since the last one. */
   private compressed(request: PeerRequest): Compressed | undefined {
     const compressed = compressedOf(request);
-    if (compressed === undefined || this.plainBytes + compressed.plainBytes > PLAIN_BYTES_MAX)
-      return undefined;
-    const { isOpen, version } = this.connection;
-    return isOpen && has(version, "compressedRecords") ? compressed : undefined;
+    const fits = compressed && this.plainBytes + compressed.plainBytes <= PLAIN_BYTES_MAX;
+    return fits ? compressed : undefined;
   }
 
   /** A message that exceeds the bound is accepted if nothing else waits. */
@@ -482,5 +478,5 @@ function isOnKey({ kind }: PeerRequest): boolean {
 function replyKindOf(request: PeerRequest): PeerReply["kind"] {
   if (isTraceable(request)) return REPLY_TO[request.kind];
   const { kind } = request;
-  return kind === "list" || kind === "resume" || kind === "range" ? "scan" : kind;
+  return kind === "range" ? "scan" : kind;
 }

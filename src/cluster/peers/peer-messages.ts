@@ -102,7 +102,7 @@ export interface HintMessage extends Traced, Compressible {
 export interface CoordinateMessage extends Traced {
   /**
    * `insist`: all reachable replicas stand aside, and the receiver has to coordinate anyway. `first`: no other node has
-   * been offered the write, and its client calls it a first attempt. Both since version 6.
+   * been offered the write, and its client calls it a first attempt.
    */
   readonly kind: "coordinate" | "insist" | "first";
   readonly bucket: string;
@@ -153,7 +153,7 @@ const PARTITION_BITMAP_BYTES_MAX = 8192;
 const HINT_TARGETS_MAX = 65_536;
 
 const BODY = struct({ body: bytes });
-/** Topics that each have their own kind of message. An older version replies with `not-implemented`. */
+/** Topics that each have their own kind of message. A version that lacks one replies with `not-implemented`. */
 export const TOPIC_KINDS = {
   /** Which keys have changed in the receiver's store (`changes-message.ts`)? */
   changes: BODY,
@@ -171,8 +171,6 @@ export const TOPIC_KINDS = {
   script: BODY,
   /** Messages for the subscribers of the receiver, and questions about them (`broadcast/shared-channels.ts`). */
   channels: BODY,
-  /** Is the receiver so slow that it should stand aside (`membership/slow-nodes.ts`)? */
-  aside: BODY,
   /** Is the receiver slow or overloaded, and which slow nodes does it know (`admin/strain.ts`)? */
   strain: BODY,
   /** Which buckets does the receiver have entries or keys of (`listing/bucket-inventory.ts`)? */
@@ -183,8 +181,6 @@ export const TOPIC_KINDS = {
   ship: BODY,
   /** Reads or merges many keys at the receiver's replica (`replicated/page-answers.ts`). */
   page: BODY,
-  /** Which protocol versions does the receiver remember of members that are down (`node/remembered-versions.ts`)? */
-  versions: BODY,
   /** Where does the receiver's bucket table differ from the sender's (`node/bucket-exchange.ts`)? */
   table: BODY,
   /** A step in the change of a bucket's kind (`bucket-changes/kind-change.ts`). */
@@ -203,8 +199,6 @@ export const TOPIC_KINDS = {
   outage: BODY,
   /** Since when has the sender missed writes, and which (`anti-entropy/missed-writes.ts`)? */
   missed: BODY,
-  /** The lookup of a retry may no longer skip the sender. Only a node without `claims` sends it. */
-  revoke: BODY,
   /** Which partitions of the receiver are much larger than its others (`node/large-partitions.ts`)? */
   partitions: BODY,
   /** Another request, on its way around a broken link (`relay-messages.ts`). */
@@ -221,32 +215,11 @@ export const TOPIC_KINDS = {
   joins: BODY,
 };
 
-const SCAN_FIELDS = {
-  isReverse: flag,
-  /** "" for all buckets of the partitions; keys are internal keys then. */
-  bucket: text(TEXT_BYTES_MAX),
-  /** One bit per partition, least significant first. */
-  partitions: bytesUpTo(PARTITION_BITMAP_BYTES_MAX),
-  /** Inclusive. */
-  lower: bytes,
-  /** Exclusive; empty for no bound. */
-  upper: bytes,
-  keysMax: whole,
-  bytesMax: whole,
-};
-
-const RESUME_FIELDS = {
-  ...SCAN_FIELDS,
-  expiredByMs: whole,
-  /** "" if the scan is not to be kept. */
-  reader: text(TEXT_BYTES_MAX),
-  /** The partitions whose records may come as digests (`listing/record-digest.ts`). */
-  digested: SCAN_FIELDS.partitions,
-};
-
 /** All records, those of live keys, or summaries of live keys (`listing/live-scan.ts`). Frozen. */
 const SCAN_CONTENTS = ["records", "values", "names"] as const;
 export type ScanContent = (typeof SCAN_CONTENTS)[number];
+/** One bit per partition, least significant first. */
+const PARTITIONS = bytesUpTo(PARTITION_BITMAP_BYTES_MAX);
 
 /** Infrequent requests, each defined by its table. */
 export const RARE_REQUESTS = {
@@ -258,13 +231,25 @@ export const RARE_REQUESTS = {
     incarnation: varint,
   }),
   /** A page of the records of one bucket, in key order, from the receiver's own store. */
-  scan: struct(SCAN_FIELDS),
-  /** A scan whose reply has tombstones for the values that have expired by the sender's clock. */
-  list: struct({ ...SCAN_FIELDS, expiredByMs: whole }),
-  /** A `list` whose receiver may keep its position for the reader's next page (`listing/kept-scans.ts`). */
-  resume: struct(RESUME_FIELDS),
-  /** A `resume` in either direction, which may leave out what a page does not show. Since version 11. */
-  range: struct({ ...RESUME_FIELDS, content: choice(SCAN_CONTENTS, "content") }),
+  range: struct({
+    isReverse: flag,
+    /** "" for all buckets of the partitions; keys are internal keys then. */
+    bucket: text(TEXT_BYTES_MAX),
+    partitions: PARTITIONS,
+    /** Inclusive. */
+    lower: bytes,
+    /** Exclusive; empty for no bound. */
+    upper: bytes,
+    keysMax: whole,
+    bytesMax: whole,
+    /** The values that have expired by this time of the sender come as tombstones. */
+    expiredByMs: whole,
+    /** The name under which the receiver keeps its position for the next page (`listing/kept-scans.ts`), or "". */
+    reader: text(TEXT_BYTES_MAX),
+    /** The partitions whose records may come as digests (`listing/record-digest.ts`). */
+    digested: PARTITIONS,
+    content: choice(SCAN_CONTENTS, "content"),
+  }),
   exchange: struct({ topic: choice(EXCHANGE_TOPICS, "topic"), body: bytes }),
   /** A node's status for `/v1/cluster/nodes` and `/v1/admin/hints`. */
   status: struct({}),
@@ -282,7 +267,7 @@ export type PeerRequest =
   | Exclude<KindsOf<typeof RARE_REQUESTS>, { readonly kind: "strong" }>;
 type RequestOf<Kind> = Extract<PeerRequest, { readonly kind: Kind }>;
 export type HintsHeldMessage = RequestOf<"hints-held">;
-export type ScanMessage = RequestOf<"scan" | "list" | "resume" | "range">;
+export type ScanMessage = RequestOf<"range">;
 export type KnockMessage = RequestOf<"knock">;
 
 export interface RecordReply {
@@ -315,7 +300,7 @@ export interface CoordinatedReply extends Omit<WriteResult, "state"> {
   readonly kind: "coordinated";
   /** The coordinator's state after the write. */
   readonly record: Uint8Array;
-  /** The only value of `record` is left empty, because it is the value of the request. Since version 8. */
+  /** The only value of `record` is left empty, because it is the value of the request. */
   readonly isValueOmitted: boolean;
   /** The Unix ms at which the coordinator evaluated expiry. */
   readonly nowMs: number;

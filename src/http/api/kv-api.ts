@@ -127,7 +127,7 @@ interface ListingApi {
     signal?: AbortSignal,
     prefix?: Uint8Array,
   ): AsyncIterable<ExportedKey>;
-  /** Throws `too-old`, and `not-implemented` while a node runs an older version. Ends with the node. */
+  /** Throws `too-old`. Ends with the node. */
   watch(bucket: string, request: WatchRequest): Promise<WatchEvents>;
   /** A watch that resumes from it gets all future changes, and perhaps the latest ones. */
   readonly markerOfNow: string;

@@ -5,7 +5,7 @@
  * all later ones for it.
  */
 import { attempt } from "../../base/errors.ts";
-import { ANY_VERSION, isUnknownStep, wordsOfStep } from "../atomic-step.ts";
+import { ANY_VERSION, wordsOfStep } from "../atomic-step.ts";
 import type { BucketCommands } from "../bucket-commands.ts";
 import { type Parsed, keysOf, knownCommand, parseCommand } from "../commands/command-table.ts";
 import { KeyRun } from "../key-run.ts";
@@ -60,10 +60,6 @@ export class CommandQueue {
     return this.#bucket.channels;
   }
 
-  get knowsSteps(): boolean {
-    return this.#bucket.world.store.keys.knowsSteps === true;
-  }
-
   get maySplit(): boolean {
     return maySplit(this.#bucket);
   }
@@ -113,9 +109,8 @@ export class CommandQueue {
     version: string,
   ): Promise<Outcomes | undefined> {
     const commands = placed.map(({ words }) => words);
-    const separately = (): Promise<Outcomes> =>
-      Promise.allSettled(commands.map((words) => this.run(words)));
-    if (commands.length === 1 && version === ANY_VERSION) return separately();
+    if (commands.length === 1 && version === ANY_VERSION)
+      return Promise.allSettled([this.run(commands[0]!)]);
     const step = { version, commands };
     try {
       const replies = await (placed.some(({ mayWrite }) => mayWrite)
@@ -123,9 +118,8 @@ export class CommandQueue {
         : this.#after([key], () => this.#bucket.inRoom([key], (room) => runStep(step, room))));
       return Array.isArray(replies) ? replies.map(outcomeOf) : undefined;
     } catch (thrown) {
-      // During a rolling upgrade the commands run as they did before it.
-      if (isUnknownStep(thrown) && version === ANY_VERSION) return separately();
-      const reason = thrown instanceof CommandError ? notStored(thrown) : thrown;
+      // A step that fails as a whole has stored nothing.
+      const reason = thrown instanceof CommandError ? new Abandoned(thrown.message) : thrown;
       return commands.map(() => ({ status: "rejected", reason }));
     }
   }
@@ -261,14 +255,6 @@ export class CommandQueue {
 function outcomeOf(reply: Reply): PromiseSettledResult<Reply> {
   if (reply instanceof Failure) return { status: "rejected", reason: new CommandError(reply.text) };
   return { status: "fulfilled", value: reply };
-}
-
-/** A step that fails as a whole has stored nothing. */
-function notStored(error: CommandError): Abandoned {
-  if (!isUnknownStep(error)) return new Abandoned(error.message);
-  return new Abandoned(
-    "ERR Cannot honour WATCH yet: the node that has the key runs an older version; upgrade it first",
-  );
 }
 
 function ended(running: Promise<unknown>): Promise<unknown> {

@@ -156,15 +156,8 @@ export class Transaction {
     this.#shared.gathered.mayWrite = !isReadOnly;
     const first = isReadOnly ? undefined : this.#watchedStep(watched);
     const results = (): readonly Outcome[] => this.#results.map((result) => result());
-    // One step needs no reservation, so it can share a write with the transactions around it. An older node refuses a
-    // step, whose commands then run later; only a reservation keeps them before the client's next ones.
-    const [only] = units;
-    if (
-      units.length === 1 &&
-      only?.key !== undefined &&
-      watched.length === 0 &&
-      only.queue.knowsSteps
-    )
+    // One step needs no reservation, so it can share a write with the transactions around it.
+    if (units.length === 1 && units[0]!.key !== undefined && watched.length === 0)
       return runUnit(units[0]!, units[0]!.queue, ANY_VERSION).then(results);
     return CommandQueue.reserve(keysByQueue(units, watched), async (inner) => {
       const versions = await Promise.all(watched.map(({ version }) => version));

@@ -1,4 +1,5 @@
 /** The cluster of one run with its faults and changes, and all that its workloads share. */
+import { VERSIONS } from "../../cluster/peers/peer-protocol.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { Record } from "../../causality/record.ts";
 import { DotBook } from "../../checkers/dots.ts";
@@ -11,19 +12,12 @@ import { SimCluster, type SimClusterOptions } from "../cluster.ts";
 import { drawColdDisks } from "../disks.ts";
 import { FarCalls } from "../far-calls.ts";
 import { Nemesis } from "../nemesis.ts";
-import {
-  OLDER_PROTOCOL_DEFAULT,
-  type Plan,
-  type PlannedBucket,
-  type PlannedFeature,
-} from "../plan.ts";
+import { type Plan, type PlannedBucket, type PlannedFeature } from "../plan.ts";
 import { makeBuckets } from "../run-parts.ts";
 import type { Troubles } from "../troubles.ts";
 import type { Ledger } from "./ledger.ts";
 
 const CLUSTER_KEY = new Uint8Array(32).fill(1);
-/** The first peer protocol with claims, that of 0.9.0. */
-const CLAIMS_PROTOCOL = 14;
 /** The offsets and the drift that any two clocks have without a fault. */
 const USUAL_SKEW_MS = 200;
 
@@ -112,8 +106,7 @@ export class Stage {
   mayMissClaim(fromMs: number, untilMs: number, areRetriesMarked = false): boolean {
     const { cluster, plan } = this;
     const isWithin = (atMs: number): boolean => atMs >= fromMs && atMs <= untilMs;
-    const { olderNodes = [], olderProtocol = OLDER_PROTOCOL_DEFAULT } = plan;
-    if (olderNodes.length > 0 && olderProtocol < CLAIMS_PROTOCOL) return true;
+    const { olderNodes = [] } = plan;
     if (cluster.layoutChangesMs.some(isWithin) && this.wasTrouble(fromMs, untilMs)) return true;
     const isRestartSafe =
       !areRetriesMarked && olderNodes.length === 0 && cluster.config.fsync !== "os";
@@ -147,9 +140,9 @@ export class Stage {
   }
 
   #parametersOf(name: string): Partial<NodeParameters> {
-    const { parameters, olderNodes = [], olderProtocol = OLDER_PROTOCOL_DEFAULT } = this.plan;
+    const { parameters, olderNodes = [] } = this.plan;
     const isOlder = olderNodes.includes(this.cluster.names.indexOf(name));
-    return { ...parameters, ...(isOlder && { announcedVersion: olderProtocol }) };
+    return { ...parameters, ...(isOlder && { announcedVersion: VERSIONS.min }) };
   }
 
   /** Strong keys and chunks use one dot for many keys, and a touch changes a dot's expiry. */

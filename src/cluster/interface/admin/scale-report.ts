@@ -107,7 +107,7 @@ export class ScaleReport {
     if (away !== undefined) return `${view.nameOf(away.id)} is not up and ready`;
     const silent = members.find(({ load }) => load === UNKNOWN);
     if (silent === undefined) return "";
-    return `${view.nameOf(silent.id)} does not say how busy it is: it runs an older version, or is overloaded`;
+    return `${view.nameOf(silent.id)} does not say how busy it is: it may be overloaded`;
   }
 
   private ask(spanSeconds: number): Promise<Answers> {
@@ -126,7 +126,7 @@ export class ScaleReport {
     );
   }
 
-  /** Returns `undefined` if the node is down or runs an older version. */
+  /** Returns `undefined` if the node is down or silent. */
   private askOne(id: NodeId, question: LoadQuestion): Promise<LoadAnswer | undefined> {
     const asked = { topic: "load", body: LOAD_QUESTION.encode(question) } as const;
     return hear(this.node.cluster.relay, id, asked, LOAD_ANSWER, ANSWER_TIMEOUT_MS, "client");

@@ -81,7 +81,7 @@ export class StopCheck {
     return partners.filter((_, at) => !reached[at]).map((id) => view.nameOf(id));
   }
 
-  /** Any cheap request serves, and the refusal of an earlier release is a response too. */
+  /** Any cheap request serves, and a refusal is a response too. */
   async #reaches(id: NodeId): Promise<boolean> {
     if (!this.#view.isUp(id)) return false;
     try {

@@ -1,10 +1,6 @@
 /**
  * Finds the nodes that are slow or refuse requests, for the list of nodes. Each node reports its own figures and the
- * leases that it holds (`health/stand-aside.ts`), so a node that is too slow to respond is reported by the others. A
- * node of version `1f0a7ed` does not know the request, and is shown as neither.
- *
- * A question with a body also asks for the dead bytes of the store. Releases up to 0.7.0 ignore the body, and reply in
- * the first format.
+ * leases that it holds (`health/stand-aside.ts`), so a node that is too slow to respond is reported by the others.
  */
 import { LastMinute } from "../../../base/telemetry/last-minute.ts";
 import {
@@ -13,6 +9,7 @@ import {
   message,
   node as nodeId,
   struct,
+  type ValueOf,
   varint,
 } from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -28,34 +25,21 @@ type NodeParts = NodeWith<"id" | "clock" | "cluster" | "store">;
 const ANSWER_TIMEOUT_MS = 300;
 /** Further slow nodes report themselves. */
 const NAMED_MAX = 64;
-const FORMAT = 1;
-const FORMAT_WITH_DEAD_BYTES = 2;
+const FORMAT = 2;
 
-interface StrainAnswer {
-  readonly delayMs: number;
-  readonly refusedLastMinute: number;
-  readonly slowNodes: readonly NodeId[];
-  readonly deadBytes?: number | undefined;
-}
-
-const FIELDS = { delayMs: varint, refusedLastMinute: varint, slowNodes: list(nodeId, NAMED_MAX) };
-const FIRST_ANSWER = message(struct<Omit<StrainAnswer, "deadBytes">>(FIELDS), FORMAT);
-const SECOND_ANSWER = message(
-  struct<StrainAnswer & { readonly deadBytes: number }>({ ...FIELDS, deadBytes: varint }),
-  FORMAT_WITH_DEAD_BYTES,
-);
-export const STRAIN_ANSWER: Message<StrainAnswer> = {
-  encode: ({ deadBytes, ...first }) =>
-    deadBytes === undefined
-      ? FIRST_ANSWER.encode(first)
-      : SECOND_ANSWER.encode({ ...first, deadBytes }),
-  decode: (body) => (body[0] === FORMAT ? FIRST_ANSWER : SECOND_ANSWER).decode(body),
-};
-const QUESTION = { topic: "strain", body: Uint8Array.of(FORMAT_WITH_DEAD_BYTES) } as const;
+const ANSWER = struct({
+  delayMs: varint,
+  refusedLastMinute: varint,
+  slowNodes: list(nodeId, NAMED_MAX),
+  deadBytes: varint,
+});
+type StrainAnswer = ValueOf<typeof ANSWER>;
+export const STRAIN_ANSWER: Message<StrainAnswer> = message(ANSWER, FORMAT);
+const QUESTION = { topic: "strain", body: Uint8Array.of(FORMAT) } as const;
 
 export class Strain {
   readonly topics: Topics = {
-    strain: async (body) => (body.length === 0 ? FIRST_ANSWER : STRAIN_ANSWER).encode(this.#own()),
+    strain: async () => STRAIN_ANSWER.encode(this.#own()),
   };
   /** Admission control counts its refusals here. */
   readonly refusals = new LastMinute();

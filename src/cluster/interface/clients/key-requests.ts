@@ -62,8 +62,8 @@ export class KeyRequests {
     this.#protocols = parts.protocols;
     this.#parts = parts;
     this.#chunks = new ChunkReads(node);
-    this.touches = new Touches(node, this, parts.replicated);
-    this.#imports = new KeyImport(parts, backups, this);
+    this.touches = new Touches(node, this);
+    this.#imports = new KeyImport(parts, backups);
     this.writes = new WriteEntry({ ...parts, keys: this });
   }
 
@@ -77,10 +77,6 @@ export class KeyRequests {
   storedBytes(bucketName: string, key: Uint8Array): number {
     if (this.#gate.isClosed) return 0;
     return this.#node.store.sizeOf(this.#placeOf(bucketName, key).internalKey);
-  }
-
-  get knowsSteps(): boolean {
-    return this.#node.cluster.versions.allHave("atomicSteps");
   }
 
   get counters(): Readonly<Replica["counters"]> {

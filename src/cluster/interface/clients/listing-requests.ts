@@ -60,7 +60,7 @@ export class ListingRequests {
     return this.#listing.export(bucket, after, isWhole, signal, prefix);
   }
 
-  /** Throws `too-old`, and `not-implemented` while a node runs an older version. */
+  /** Throws `too-old`. */
   async watch(bucketName: string, request: WatchRequest): Promise<WatchEvents> {
     return this.#watching.open(this.#listable(bucketName, "watch"), request);
   }

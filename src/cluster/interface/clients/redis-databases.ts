@@ -53,10 +53,6 @@ export class RedisDatabases implements CommandStore {
     this.#automatic = automaticKind;
   }
 
-  get knowsSteps(): boolean {
-    return this.#keys.knowsSteps;
-  }
-
   effectiveN(bucket: string): number {
     return this.#keys.effectiveN(bucket);
   }

@@ -21,9 +21,7 @@ import {
   emptyWrite,
 } from "../../../quorum/operation.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { expectMembers } from "../../local/node/member-versions.ts";
 import { resultLost } from "../../peers/forwarded-writes.ts";
-import type { ReplicatedKeys } from "../../keys/replicated/replicated-keys.ts";
 import { expectWritable } from "../../keys/request/impossible-write.ts";
 import { inTime, pendingWrite } from "../../keys/request/pending-write.ts";
 
@@ -35,14 +33,12 @@ interface Keys {
 export class Touches {
   /** `missed` counts the reads that were served without their touch. */
   readonly counters = { missed: 0 };
-  readonly #replicated: ReplicatedKeys;
   readonly #node: LocalNode;
   readonly #keys: Keys;
   /** The writes under way, by internal key. Admission control bounds their number. */
   readonly #writing = new Map<string, Promise<unknown>>();
 
-  constructor(node: LocalNode, keys: Keys, replicated: ReplicatedKeys) {
-    this.#replicated = replicated;
+  constructor(node: LocalNode, keys: Keys) {
     this.#node = node;
     this.#keys = keys;
   }
@@ -88,11 +84,7 @@ export class Touches {
     const node = this.#node;
     const bucket = node.buckets.served(bucketName);
     // A refusal must not depend on the time that is left, or it would first appear minutes after a successful trial.
-    if (bucket.properties.links.length > 0) {
-      expectWritable(bucket.properties);
-      this.#replicated.linked?.expectTouches(bucket);
-    }
-    if (!node.cluster.versions.allHave("touches")) await expectMembers(node, "touches");
+    if (bucket.properties.links.length > 0) expectWritable(bucket.properties);
     const request = emptyWrite("touch", read.consistency, read.timeoutMs);
     request.expiry = { kind: "after", ttlMs };
     const write = pendingWrite(

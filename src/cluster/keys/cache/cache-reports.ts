@@ -19,7 +19,7 @@ import type { Caches } from "./caches.ts";
 
 /** Tells the receiver to invalidate its entries. An empty body asks for its statistics instead. */
 const BEGIN_ANEW = new Uint8Array([1]);
-/** Followed by the name of a bucket. An older node takes it for `BEGIN_ANEW`, which evicts its other caches too. */
+/** Followed by the name of a bucket. */
 const FLUSH = new Uint8Array([2]);
 /** Statistics wait this long for expired entries to be freed, well within the timeout of the asking node. */
 const SWEEP_WAIT_MS = 50;

@@ -15,7 +15,6 @@ import { neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Claim } from "../../local/replica/claims.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
-import { has, lacks } from "../../peers/capabilities.ts";
 import { PeerError, type PeerReply, type PeerRequest } from "../../peers/peer-messages.ts";
 import type { PendingWrite } from "../request/pending-write.ts";
 
@@ -97,20 +96,8 @@ export class AttemptLookup {
   }
 
   #askOrSpare(node: NodeId): void {
-    if (this.#node.cluster.aside.has(node) && this.#maySpare(node)) this.spared.push(node);
+    if (this.#node.cluster.aside.has(node)) this.spared.push(node);
     else this.#ask(node);
-  }
-
-  /**
-   * An older node makes no claims, and keeps none for the majority of another node. Beside one, only a node's own
-   * response rules out an attempt there.
-   */
-  #maySpare(node: NodeId): boolean {
-    if (this.#claim === undefined) return true;
-    const { id, cluster } = this.#node;
-    const keepsClaims = (one: NodeId): boolean =>
-      one === id || has(cluster.versions.of(one), "claims");
-    return keepsClaims(node) && this.ownerSets.every((owners) => owners.every(keepsClaims));
   }
 
   /** A member that has left has handed its entries over, and one that was removed never returns. */
@@ -149,26 +136,16 @@ export class AttemptLookup {
     if (this.#asked.includes(node)) return;
     this.#asked.push(node);
     this.#pending.push(node);
-    const isOlder = lacks(this.#node.cluster.versions.of(node), "claims");
-    this.#send(node, this.#claim === undefined || isOlder ? "read" : "claim");
-  }
-
-  #send(node: NodeId, kind: "read" | "claim"): void {
     const { cluster, config, clock } = this.#node;
     const { trace } = this.#write.request;
     const message: PeerRequest =
-      kind === "claim"
-        ? { kind, entryKey: this.#key, trace }
-        : { kind, internalKey: this.#key, knownDigest: EMPTY_BYTES, trace };
+      this.#claim === undefined
+        ? { kind: "read", internalKey: this.#key, knownDigest: EMPTY_BYTES, trace }
+        : { kind: "claim", entryKey: this.#key, trace };
     const leftMs = this.#write.deadlineMonoMs - clock.monoMs();
     const timeoutMs = Math.max(1, Math.min(config.replicaTimeoutMs, leftMs));
     cluster.relay.send(node, message, timeoutMs, "replica", {
-      resolve: (reply) => {
-        // The earliest releases announce their version only when a link opens.
-        const isUnknown = reply.kind === "failed" && reply.code === "not-implemented";
-        if (isUnknown && kind === "claim") this.#send(node, "read");
-        else this.#heard(node, reply);
-      },
+      resolve: (reply) => this.#heard(node, reply),
       reject: (thrown) =>
         thrown instanceof PeerError ? this.#heard(node, undefined) : this.#outcome.reject(thrown),
     });

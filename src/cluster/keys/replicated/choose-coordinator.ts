@@ -34,7 +34,6 @@ import type { NodeId } from "../../../gossip/member.ts";
 import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
 import { neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { expectMembers } from "../../local/node/member-versions.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import {
   type ToldCauses,
@@ -42,7 +41,6 @@ import {
   standingAside,
   toldCause,
 } from "../../peers/health/stand-aside.ts";
-import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { isHealing, isRefusal } from "../../local/replica/replica-rules.ts";
 import { unavailable } from "../request/errors.ts";
 import { lateForward, ForwardedWrite, pauseForLink } from "../request/forward-write.ts";
@@ -105,13 +103,6 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     const { request } = this.#write;
     if (needsClaim(request)) node.cluster.claims.expectAwake();
     refuseHopeless(this.#set, request);
-    if (request.kind !== "patch" || node.store.format >= MERGING_FORMAT) return this.#choose();
-    // From the first CRDT value on, nodes of older versions are not admitted.
-    const upgraded = expectMembers(node, "crdts");
-    detour(upgraded, this.#waiter, () => this.#choose());
-  }
-
-  #choose(): void {
     this.#minters = mintersOf(this.#node, this.#set, this.#write.request);
     this.#offer();
   }
@@ -145,7 +136,7 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     const node = this.#node;
     const { request, place } = this.#write;
     const forwarded = new ForwardedWrite(node, this.#write, minter, this);
-    if (!mayCount(node, this.#set, minter)) return forwarded;
+    if (!mayCount(node, this.#set)) return forwarded;
     const digest = alwaysReadsFirst(request) ? durableDigestOf(node, place) : EMPTY_BYTES;
     forwarded.countHere(this.#here.early, digest);
     return forwarded;
@@ -164,7 +155,7 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
       if (wouldDisturb && this.#node.cluster.health.isOwnFault(set, minter))
         return this.#awaitLink(unavailable("write", 0, request.consistency.w));
       const isCommand = request.condition.kind === "command";
-      if (isCommand && this.#node.cluster.health.mayRunCommands(set, minter))
+      if (isCommand && set.isAliveForOthers(minter))
         return this.#awaitLink(minterUnreachable(set, minter));
       if (!set.isAliveForOthers(minter)) return this.#offer();
       this.#lacksLink = true;

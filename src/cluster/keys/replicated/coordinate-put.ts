@@ -23,7 +23,6 @@ import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
 import type { MintOutcome } from "../../local/replica/replica.ts";
 import type { Decision, SharedBatch, SharedBatches } from "../../local/replica/shared-batch.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
-import { CAPABILITIES } from "../../peers/capabilities.ts";
 import { EarlyResponses } from "../request/early-responses.ts";
 import { replyOf } from "../request/forwarded-reply.ts";
 import { countedForwarder, ageOfRead } from "./forwarding-replica.ts";
@@ -169,11 +168,7 @@ class LocalWrite implements Decision, Waiter<void> {
       const written = attempt(HutchError, () => this.#result(outcome, plan));
       if (written === undefined) return;
       const acks = { n, ok: 2, primary: 2, hinted: 0, durable: 2 };
-      const reply = replyOf(
-        { ...written, acks },
-        this.#write.request.value,
-        CAPABILITIES.forwardingReplicas.version,
-      );
+      const reply = replyOf({ ...written, acks }, this.#write.request.value);
       this.#here.early.notify(node, ticket, reply);
     };
     return { node, ticket, notify };

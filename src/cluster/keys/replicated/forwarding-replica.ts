@@ -12,24 +12,19 @@
  */
 import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
-import type { NodeId } from "../../../gossip/member.ts";
 import { stateDigest } from "../../../kernels/kernels.ts";
 import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { RESTART_WAIT_MS_MAX } from "../../local/node/restart-waits.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
-import { has } from "../../peers/capabilities.ts";
 import type { Forwarder } from "../../peers/peer-messages.ts";
 import { MINT_MARGIN_MS } from "../request/forward-write.ts";
 import type { PendingWrite } from "../request/pending-write.ts";
 
-/** The forwarder's side: whether it may offer itself to that coordinator. */
-export function mayCount(node: LocalNode, set: ReplicaSet, coordinator: NodeId): boolean {
-  const { view } = node;
-  if (!set.hasSelf || set.view !== view || view.isChanging || !view.isServing(node.id))
-    return false;
-  return has(node.cluster.versions.of(coordinator), "forwardingReplicas");
+/** The forwarder's side: whether it may offer itself to the coordinator. */
+export function mayCount({ id, view }: LocalNode, set: ReplicaSet): boolean {
+  return set.hasSelf && set.view === view && !view.isChanging && view.isServing(id);
 }
 
 /** The coordinator's side: the forwarder, if it counts. */

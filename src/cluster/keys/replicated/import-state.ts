@@ -4,7 +4,6 @@
  */
 import { HutchError } from "../../../base/errors.ts";
 import type { Record } from "../../../causality/record.ts";
-import type { NodeId } from "../../../gossip/member.ts";
 import { type WriteRequest, emptyWrite } from "../../../quorum/operation.ts";
 import { levelConsistency } from "../../../quorum/parse-consistency.ts";
 import { unavailable } from "../request/errors.ts";
@@ -15,7 +14,6 @@ import type { MergeTally } from "../../local/replica/merge-gate.ts";
 import { untilStorable } from "../../local/replica/merging-format.ts";
 import { admitted } from "../../local/node/take-state.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import { has } from "../../peers/capabilities.ts";
 import { ReplicationPlan } from "./replication-plan.ts";
 import { Replication } from "./replication.ts";
 import { IMPORT_MS_MAX } from "../request/imported-write.ts";
@@ -165,7 +163,7 @@ export async function spreadState(
   const replicated = Promise.withResolvers<void>();
   const write = { place, request, deadlineMonoMs: deadline };
   const plan = new ReplicationPlan(shared.node.data.hints, write, set);
-  const kind = isVerified && knowLinks(shared.node, set.holders) ? "linked" : "imported";
+  const kind = isVerified ? "linked" : "imported";
   const version = { kind, record, encoded, side: undefined, durable: merged?.durable } as const;
   const replication = new Replication(shared.node, plan, version, replicated);
   replication.start();
@@ -178,13 +176,6 @@ export async function spreadState(
 function withoutOwnCopy(thrown: unknown, { owners }: ReplicaSet): { durable: Promise<void> } {
   if (!(thrown instanceof HutchError) || !isHealing(thrown, owners.length)) throw thrown;
   return { durable: Promise.reject(unavailable("write", 0, 1)) };
-}
-
-/** An older version would close the connection, and such a node may have returned since the bucket was linked. */
-function knowLinks({ view, cluster }: NodeParts, owners: readonly NodeId[]): boolean {
-  return owners.every(
-    (owner) => owner === view.self || !view.isUp(owner) || has(cluster.versions.of(owner), "links"),
-  );
 }
 
 function valueBytesOf(record: Record): number {

@@ -14,7 +14,6 @@ import { joinFloors } from "../../local/buckets/bucket-floors.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { FloorExchange } from "../../local/node/floor-exchange.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { has } from "../../peers/capabilities.ts";
 import { ask } from "../../peers/topics.ts";
 import {
   PAGED_RECORD_BYTES_MAX,
@@ -49,8 +48,7 @@ export class KeyPages {
       const isSlow =
         cluster.aside.has(node) || this.#reads.avoids(node) || this.#merges.avoids(node);
       if (!isServing || isSlow) return undefined;
-      if (isSelf) continue;
-      if (!peers.isReachable(node) || !has(cluster.versions.of(node), "keyPages")) return undefined;
+      if (!isSelf && !peers.isReachable(node)) return undefined;
     }
     return holders;
   }

@@ -13,7 +13,6 @@ import { type WriteRequest, ttlOfTouch } from "../../../quorum/operation.ts";
 import { admitted } from "../../local/node/take-state.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
-import { has } from "../../peers/capabilities.ts";
 import { ForwardedWrite } from "../request/forward-write.ts";
 import {
   type CoordinatedWrite,
@@ -35,9 +34,9 @@ export async function forwardTouch(
   { node }: Coordination,
   write: PendingWrite,
 ): Promise<CoordinatedWrite | undefined> {
-  const { replicaSets, health, versions } = node.cluster;
+  const { replicaSets, health } = node.cluster;
   const [first = node.id] = health.coordinators(replicaSets.of(write.place));
-  if (first === node.id || !has(versions.of(first), "forwardedTouches")) return undefined;
+  if (first === node.id) return undefined;
   const halfMs = Math.max(1, (write.deadlineMonoMs - node.clock.monoMs()) / 2);
   try {
     return await promised<CoordinatedWrite>((waiter) =>

@@ -18,7 +18,6 @@ import { WriteQuorum } from "../../../quorum/write-quorum.ts";
 import { writeIndeterminate } from "./errors.ts";
 import { timeoutForBytes } from "../../peers/transfer-time.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import { type Capability, has } from "../../peers/capabilities.ts";
 import {
   type CoordinateMessage,
   type Forwarder,
@@ -78,30 +77,6 @@ export class ForwardedWrite implements Waiter<PeerReply> {
 
   /** @param isLast no other node will be offered the write */
   begin(leftMs: number, isLast: boolean): void {
-    const isCommand = this.#write.request.condition.kind === "command";
-    if (!isCommand || this.#targetHas("commands")) this.#forward(leftMs, isLast);
-    else detour(this.#expectCommands(), this.#waiter, () => this.#forward(leftMs, isLast));
-  }
-
-  #targetHas(capability: Capability): boolean {
-    return has(this.#node.cluster.versions.of(this.#target), capability);
-  }
-
-  /** An old release announces its versions in the handshake, before any response. */
-  async #expectCommands(): Promise<void> {
-    const { peers, config, view } = this.#node;
-    const { versions } = this.#node.cluster;
-    const target = this.#target;
-    if (versions.of(target) === undefined)
-      await peers.call(target, { kind: "status" }, config.replicaTimeoutMs, "client");
-    if (this.#targetHas("commands")) return;
-    throw new HutchError(
-      "not-implemented",
-      `Cannot run the command yet: node "${view.nameOf(target)}" runs an older version; upgrade it first`,
-    );
-  }
-
-  #forward(leftMs: number, isLast: boolean): void {
     const { request, place, key } = this.#write;
     const { config, clock } = this.#node;
     const timeoutMs = Math.ceil(leftMs);
@@ -121,13 +96,10 @@ export class ForwardedWrite implements Waiter<PeerReply> {
     this.#send(this.#startedMs);
   }
 
-  /** An older node gets a first attempt as any other write, and looks for an earlier one. */
   #kind(): CoordinateMessage["kind"] {
     const { isLastResort, request } = this.#write;
     if (isLastResort === true) return "insist";
-    return request.isFirstAttempt === true && this.#targetHas("firstAttempts")
-      ? "first"
-      : "coordinate";
+    return request.isFirstAttempt === true ? "first" : "coordinate";
   }
 
   #send(nowMs: number): void {

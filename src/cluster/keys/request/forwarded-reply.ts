@@ -10,8 +10,7 @@ import { decodeAbridged } from "../../../causality/abridged-record.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { valueCount } from "../../../causality/siblings.ts";
 import { errorOfReply } from "../../peers/peer-failure.ts";
-import type { CoordinatedReply, PeerReply, Sender } from "../../peers/peer-messages.ts";
-import { has, lacks } from "../../peers/capabilities.ts";
+import type { CoordinatedReply, PeerReply } from "../../peers/peer-messages.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import type { KeyAnswers } from "../../local/replica/key-state.ts";
 import { type CoordinatedWrite, type PendingWrite, coordinatedReply } from "./pending-write.ts";
@@ -22,18 +21,16 @@ export const OMITTED_BYTES_MIN = 1024;
 /** Waits for a forwarded write at its coordinator, and passes the reply on. */
 export class ForwardedReply implements Waiter<CoordinatedWrite> {
   readonly #value: Uint8Array;
-  readonly #sender: Sender;
   readonly #waiter: Waiter<PeerReply>;
 
   /** @param value that of the request */
-  constructor(value: Uint8Array, sender: Sender, waiter: Waiter<PeerReply>) {
+  constructor(value: Uint8Array, waiter: Waiter<PeerReply>) {
     this.#value = value;
-    this.#sender = sender;
     this.#waiter = waiter;
   }
 
   resolve(written: CoordinatedWrite): void {
-    this.#waiter.resolve(replyOf(written, this.#value, this.#sender.version));
+    this.#waiter.resolve(replyOf(written, this.#value));
   }
 
   reject(thrown: unknown): void {
@@ -42,20 +39,16 @@ export class ForwardedReply implements Waiter<CoordinatedWrite> {
 }
 
 /** @param value that of the request */
-export function replyOf(
-  written: CoordinatedWrite,
-  value: Uint8Array,
-  version: number,
-): CoordinatedReply {
+export function replyOf(written: CoordinatedWrite, value: Uint8Array): CoordinatedReply {
   const reply = coordinatedReply(written);
-  if (reply.record.length === 0 && has(version, "commandCosts"))
+  if (reply.record.length === 0)
     return { ...reply, unsentBytes: written.state.siblings[0]?.value.length };
-  return mayOmit(written, value, version) ? withoutValue(reply) : reply;
+  return mayOmit(written, value) ? withoutValue(reply) : reply;
 }
 
 /** A PATCH or a command stores other bytes than those of its request. */
-function mayOmit({ state, record }: CoordinatedWrite, value: Uint8Array, version: number): boolean {
-  if (value.length < OMITTED_BYTES_MIN || lacks(version, "shortReplies")) return false;
+function mayOmit({ state, record }: CoordinatedWrite, value: Uint8Array): boolean {
+  if (value.length < OMITTED_BYTES_MIN) return false;
   return record.length > 0 && state.siblings[0]?.value === value;
 }
 

@@ -10,7 +10,6 @@
  *   value   u8 3 | expiry u64 | a majority has it u8 | the retry (`strong-messages.ts`)
  */
 import { EMPTY_BYTES, hex } from "../../../base/bytes.ts";
-import { HutchError } from "../../../base/errors.ts";
 import {
   type Message,
   type ValueOf,
@@ -143,12 +142,7 @@ export class RetryArchive {
     const { internalKey } = key.place;
     const question = STRONG_QUESTION.encode({ kind: "archive", internalKey, retries });
     await this.#atMajority(key, async (owner, timeoutMs) => {
-      try {
-        await this.#owners.call(owner, question, timeoutMs);
-      } catch (thrown) {
-        // An older version does not know this request. It keeps only the last few retries.
-        if (!(thrown instanceof HutchError) || thrown.code !== "bad-request") throw thrown;
-      }
+      await this.#owners.call(owner, question, timeoutMs);
     });
     await this.store(key.place, retries, true);
   }

@@ -20,7 +20,6 @@ import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { KeyAnswer } from "../../local/replica/key-state.ts";
 import type { PeerReply, StrongMessage } from "../../peers/peer-messages.ts";
-import { has } from "../../peers/capabilities.ts";
 import { refusalOf } from "../../peers/topics.ts";
 import { explainKey } from "../request/explain.ts";
 import { IMPORT_MS_MAX, importedWrite } from "../request/imported-write.ts";
@@ -35,7 +34,7 @@ import { AdmittedPeerRequest, type RequestGate } from "../request/request-gate.t
 import type { Sessions } from "../request/sessions.ts";
 import { SharedReads } from "../request/shared-reads.ts";
 import { Acceptance } from "./acceptance.ts";
-import { Leader, holdersOf } from "./leader.ts";
+import { Leader } from "./leader.ts";
 import { LinearizableRead } from "./linearizable-read.ts";
 import { StrongOwners } from "./owners.ts";
 import { Recall } from "./recall.ts";
@@ -125,21 +124,7 @@ export class StrongKeys implements KeyProtocol {
         this.#reading.add(new LinearizableRead(this, place, request, waiter)),
       );
     const reading = this.weaker.read(place, key, request);
-    return reading instanceof Promise
-      ? reading.then((result) => this.#withContext(place, result))
-      : this.#withContext(place, reading);
-  }
-
-  /**
-   * An absent key gets a context too, so that the write after this read is a compare-and-swap. A leader of an older
-   * release would refuse that write, so all replicas must know the context.
-   */
-  #withContext(place: KeyPlace, result: ReadResult): ReadResult {
-    if (result.siblings.length > 0 || !(result instanceof KeyAnswer)) return result;
-    const { versions } = this.node.cluster;
-    const knows = (owner: NodeId): boolean => has(versions.of(owner), "absentContexts");
-    if (holdersOf(this.owners.setsOf(place)).every(knows)) result.useEmptyContext();
-    return result;
+    return reading instanceof Promise ? reading.then(withContext) : withContext(reading);
   }
 
   /** The response to a linearizable read. Throws if the session has seen more. */
@@ -152,7 +137,7 @@ export class StrongKeys implements KeyProtocol {
       const record = single && encodedSingle(single);
       answer.session = this.sessions.afterRead(session, place, record);
     }
-    return this.#withContext(place, answer);
+    return withContext(answer);
   }
 
   /** The replicas of the key, and the leader that they name. */
@@ -323,4 +308,10 @@ class EncodedReply<Value> implements Waiter<Value> {
   reject(thrown: unknown): void {
     this.#waiter.reject(refusalOf(thrown));
   }
+}
+
+/** An absent key gets a context too, so that the write after this read is a compare-and-swap. */
+function withContext(result: ReadResult): ReadResult {
+  if (result.siblings.length === 0 && result instanceof KeyAnswer) result.useEmptyContext();
+  return result;
 }

@@ -18,8 +18,6 @@ export const AUTOMATIC_BUCKETS_MAX = 9000;
 export const LISTED_BUCKETS_MAX = 10_000;
 /** Deletions that are remembered. One more displaces the oldest, and is refused while that is younger than gc-delay. */
 export const DELETED_BUCKETS_MAX = 50_000;
-/** Version 1f0a7ed and older ones ignore a new name once their table has this many entries of any class. */
-export const OLD_TABLE_ENTRIES_MAX = 10_000;
 
 export function areDefaults(explicit: Partial<BucketProperties>): boolean {
   return Object.entries(explicit).every(

@@ -19,9 +19,7 @@ import { FANOUT, LEAF_COUNT } from "./bucket-table.ts";
 const HASHES_MAX = 1 << 24;
 const hashes = list(u32, HASHES_MAX);
 
-/**
- * The topic `buckets`, which every version knows. With `isAsking`, the response has the entries that the sender lacks.
- */
+/** The topic `buckets`. `isAsking` is never set. */
 export const BUCKET_NEWS = message(struct({ isAsking: flag, entries }));
 
 /** The topic `table`. */

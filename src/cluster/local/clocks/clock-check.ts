@@ -33,7 +33,6 @@ import { unattended } from "../../../ports/logger.ts";
 import type { DistantClock, SkewedClock } from "../../../administration/findings.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Mechanism } from "../node/mechanism.ts";
-import { has } from "../../peers/capabilities.ts";
 import { Routine } from "../../peers/pacing/routine.ts";
 import type { PeerClient } from "../../peers/peer-client.ts";
 import type { Topics } from "../../peers/topics.ts";
@@ -370,8 +369,7 @@ export class ClockCheck implements Mechanism {
     }
     if (adoptedHlc > 0) {
       replica.observe(adoptedHlc);
-      const hlc = this.#node.tick();
-      if (!has(this.#node.cluster.versions.of(from), "datedCommands")) replica.datingFloorHlc = hlc;
+      this.#node.tick();
       await replica.writer.saveClock();
     }
     return CLOCK_ANSWER.encode({ wallMs: sentWallMs(clock), hlc: replica.clock.last });

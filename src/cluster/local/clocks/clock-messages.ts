@@ -1,5 +1,5 @@
 /**
- * Reads the clocks of another member. An earlier release replies with `not-implemented`.
+ * Reads the clocks of another member.
  *
  *   request    u8 1 | wall clock u64 | timestamp to adopt u64, 0 for none
  *   response   u8 1 | wall clock u64 | hybrid clock u64

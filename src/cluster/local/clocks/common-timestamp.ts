@@ -5,7 +5,7 @@
  *   1  read the hybrid clock of each member that is up, and take the highest
  *   2  each of them adopts it, and stores it in its clock's ceiling
  *
- * A member that is unreachable, or runs an earlier release, takes no part. A wait after each step then covers the skew
+ * A member that is unreachable takes no part. A wait after each step then covers the skew
  * of clocks that are synchronized: the first one for a clock that is ahead, and the second for one that is behind. A
  * member that was down also adopts the clocks of the others when it compares its own with them (`clock-check.ts`).
  */

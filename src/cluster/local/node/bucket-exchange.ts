@@ -7,20 +7,14 @@
  *   3. the hashes of the entries in the leaves that differ; the response has the missing ones and lists the wanted
  *   4. the wanted entries
  *
- * One differing entry costs about 1 KB. A node of an older version knows only step 4, and sends its whole table.
+ * One differing entry costs about 1 KB.
  */
 import type { Mechanism } from "./mechanism.ts";
 import { Routine } from "../../peers/pacing/routine.ts";
-import { type Topics, ask, isExpected } from "../../peers/topics.ts";
+import { type Topics, ask } from "../../peers/topics.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import {
-  BUCKET_ENTRIES,
-  BUCKET_ENTRIES_MAX,
-  type BucketEntry,
-  entryHash,
-} from "../buckets/bucket-entry.ts";
-import { OLD_TABLE_ENTRIES_MAX, isConfigured } from "../buckets/bucket-limits.ts";
+import { BUCKET_ENTRIES, BUCKET_ENTRIES_MAX, type BucketEntry } from "../buckets/bucket-entry.ts";
 import { FANOUT } from "../buckets/bucket-table.ts";
 import {
   BUCKET_NEWS,
@@ -74,10 +68,8 @@ export class BucketExchange implements Mechanism {
 
   /** The body of the reply. Throws `DecodeError`, `bad-property`. */
   async answer(body: Uint8Array): Promise<Uint8Array> {
-    const { buckets } = this.node;
-    const { isAsking, entries } = BUCKET_NEWS.decode(body);
-    await buckets.merge(entries);
-    return BUCKET_ENTRIES.encode(isAsking ? this.newsForOlderNode(entries) : []);
+    await this.node.buckets.merge(BUCKET_NEWS.decode(body).entries);
+    return BUCKET_ENTRIES.encode([]);
   }
 
   private answerTable(question: TableQuestion): Uint8Array {
@@ -96,42 +88,6 @@ export class BucketExchange implements Mechanism {
 
   private entriesIn(leaves: readonly number[]): ReadonlyMap<BucketEntry, number> {
     return new Map(leaves.flatMap((leaf) => [...this.node.buckets.table.leaf(leaf)]));
-  }
-
-  /**
-   * The entries that differ from the older node's whole table, and as many new ones as it accepts, configured ones
-   * first.
-   */
-  private newsForOlderNode(theirs: readonly BucketEntry[]): readonly BucketEntry[] {
-    const hashes = new Map(theirs.map((entry) => [entry.name, entryHash(entry)]));
-    const all = this.node.buckets.all();
-    const changed = all.filter(
-      (entry) => hashes.has(entry.name) && hashes.get(entry.name) !== entryHash(entry),
-    );
-    const added = all
-      .filter(({ name }) => !hashes.has(name))
-      .sort((a, b) => Number(isConfigured(b)) - Number(isConfigured(a)))
-      .slice(0, Math.max(0, OLD_TABLE_ENTRIES_MAX - theirs.length));
-    return [...changed, ...added];
-  }
-
-  /** Throws `not-implemented` where a node of an older version has a full table, and would ignore this bucket. */
-  async expectRoomEverywhere(name: string): Promise<void> {
-    const { buckets, view } = this.node;
-    if (buckets.table.entries.size < OLD_TABLE_ENTRIES_MAX) return;
-    const check = async (other: NodeId): Promise<void> => {
-      const theirs = await this.exchange(other).catch((thrown: unknown) => {
-        // A node that does not respond learns of the change from gossip.
-        if (!isExpected(thrown)) throw thrown;
-      });
-      if (theirs === undefined || theirs.some((entry) => entry.name === name)) return;
-      throw new HutchError(
-        "not-implemented",
-        `Cannot change bucket "${name}" yet: node "${view.nameOf(other)}" runs an older version, ` +
-          `which knows at most ${OLD_TABLE_ENTRIES_MAX} buckets; upgrade it first`,
-      );
-    };
-    await Promise.all(this.others.map(check));
   }
 
   /** Starts an exchange, because gossip shows that `other` has a different table. */
@@ -192,25 +148,7 @@ export class BucketExchange implements Mechanism {
     return view.others.filter((id) => view.isUp(id));
   }
 
-  /** Returns the whole table of a node of an older version, and `undefined` for any other node. */
-  private async exchange(
-    other: NodeId,
-    timeoutMs = EXCHANGE_TIMEOUT_MS,
-  ): Promise<readonly BucketEntry[] | undefined> {
-    try {
-      await this.descend(other, timeoutMs);
-      return undefined;
-    } catch (thrown) {
-      if (!(thrown instanceof HutchError) || thrown.code !== "not-implemented") throw thrown;
-    }
-    const theirs = BUCKET_ENTRIES.decode(await this.send(other, [], timeoutMs, true));
-    await this.node.buckets.merge(theirs);
-    const news = this.newsForOlderNode(theirs);
-    if (news.length > 0) await this.send(other, news, timeoutMs);
-    return theirs;
-  }
-
-  private async descend(other: NodeId, timeoutMs: number): Promise<void> {
+  private async exchange(other: NodeId, timeoutMs = EXCHANGE_TIMEOUT_MS): Promise<void> {
     const { cluster, buckets } = this.node;
     const { table } = buckets;
     const call = (question: TableQuestion): Promise<Uint8Array> => {
@@ -242,9 +180,8 @@ export class BucketExchange implements Mechanism {
     other: NodeId,
     entries: readonly BucketEntry[],
     timeoutMs: number,
-    isAsking = false,
   ): Promise<Uint8Array> {
-    const body = BUCKET_NEWS.encode({ isAsking, entries });
+    const body = BUCKET_NEWS.encode({ isAsking: false, entries });
     return ask(this.node.cluster.relay, other, { topic: "buckets", body }, timeoutMs, "client");
   }
 

@@ -126,7 +126,7 @@ export class FloorExchange {
     }
   }
 
-  /** The floors as a majority of the key's replicas knows them. Throws `unavailable` and `not-implemented`. */
+  /** The floors as a majority of the key's replicas knows them. Throws `unavailable`. */
   async at(place: KeyPlace): Promise<Floors> {
     const { view } = this.#node;
     const { bucket, partition } = place;
@@ -179,12 +179,7 @@ export class FloorExchange {
         );
       } catch (cause) {
         if (!isExpected(cause)) throw cause;
-        if (!(cause instanceof HutchError) || cause.code !== "not-implemented") return undefined;
-        throw new HutchError(
-          "not-implemented",
-          `Cannot restore yet: node "${view.nameOf(other)}" runs an older version; upgrade it first`,
-          { cause },
-        );
+        return undefined;
       }
     });
   }

@@ -59,8 +59,6 @@ interface Parts {
 
 export class Horizon {
   times: HorizonTimes;
-  /** A member is known to run a version that takes no part in rounds, so `gc-delay` alone decides. */
-  hasOlderMember = false;
   /** The disk may have been rolled back before this start, and `rollback-check.ts` has no answer yet. */
   isDiskInDoubt = false;
   /** The highest GC floor that was not assumed by age, as a hybrid timestamp. It is behind the cluster's horizon. */
@@ -71,7 +69,7 @@ export class Horizon {
   readonly #past: { readonly writesMs: number; readonly untilSequence: number }[] = [];
   readonly #parts: Parts;
   /** Until then, tombstones may have been collected without this node's knowing a horizon. */
-  #unknownUntilMs: number;
+  readonly #unknownUntilMs: number;
   /** The latest time that this disk has seen as a member's. `undefined` until the node has read that at its start. */
   #presentMs: number | undefined;
 
@@ -95,11 +93,6 @@ export class Horizon {
     return this.#parts.nowMs() - this.graceMs > (this.#presentMs ?? Infinity);
   }
 
-  /** Call this periodically while a member runs a release. */
-  noteOlderMember(): void {
-    this.#unknownUntilMs = this.#parts.nowMs();
-  }
-
   /** No tombstone from this time on has been collected, as far as this node can tell. */
   get collectedBeforeMs(): number {
     const { gcDelayMs, driftMaxMs } = this.#parts.config;
@@ -111,7 +104,7 @@ export class Horizon {
   }
 
   get isAwaited(): boolean {
-    return this.#parts.views.view.planned.size > 1 && !this.hasOlderMember;
+    return this.#parts.views.view.planned.size > 1;
   }
 
   /** Unix ms; `Infinity` where there is no horizon to wait for. */

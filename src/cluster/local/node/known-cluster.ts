@@ -12,7 +12,7 @@ import { PeerHealth } from "../view/peer-health.ts";
 import { Relay } from "../view/relay.ts";
 import { ReplicaSets } from "../view/replica-sets.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
-import { AnnouncedVersions } from "./announced-versions.ts";
+import { MemberVersions } from "./member-versions.ts";
 import { LeftOver } from "./left-over.ts";
 import type { NodeDirectory } from "./node-config.ts";
 import type { NodeEvents } from "./node-events.ts";
@@ -37,7 +37,7 @@ export class KnownCluster {
   /** The partitions with a state that a read could not write back to the new replicas. The handover has to bring it. */
   readonly owedPartitions = new Set<number>();
   /** The protocol versions of the members. */
-  readonly versions: AnnouncedVersions;
+  readonly versions: MemberVersions;
   readonly aside: StandAside;
   /** Sends the requests that need one certain node. */
   readonly relay: Relay;
@@ -47,17 +47,17 @@ export class KnownCluster {
   readonly #id: NodeId;
 
   constructor(parts: Parts, views: ViewHolder) {
-    const { id, clock, logger, store, peers, events, buckets, ports } = parts;
+    const { id, clock, peers, events, buckets, ports } = parts;
     this.#id = id;
     this.views = views;
     this.copies = new BucketCopies(buckets, views);
     this.replicaSets = new ReplicaSets(views, peers);
-    this.versions = new AnnouncedVersions({ store, logger, events, views, peers });
+    this.versions = new MemberVersions(views, peers);
     this.aside = new StandAside(clock, (node) =>
       generationOf(views.view.members.get(node)?.record.incarnation ?? 0),
     );
     this.relay = new Relay(clock, peers, this);
-    this.health = new PeerHealth(views, peers, this.aside, this.relay, this.versions);
+    this.health = new PeerHealth(views, peers, this.aside, this.relay);
     this.steadiness = new Steadiness(clock);
     this.claims = new Claims(clock);
     events.paused.on((gapMs) => this.claims.notePause(gapMs));

@@ -22,8 +22,6 @@ interface Parts {
 export class LocalBuckets extends Buckets {
   readonly fences: BucketFences;
   readonly floors: BucketFloors;
-  /** Throws while a member may not know grouped buckets. The node sets it, because members come after buckets. */
-  expectGroups: (name: string) => void = () => undefined;
   /** A node that starts outside the layout has no table yet, and would take every bucket for an ordinary one. */
   isUnfetched: boolean;
   readonly #views: ViewHolder;
@@ -51,7 +49,6 @@ export class LocalBuckets extends Buckets {
    */
   served(name: string): Bucket {
     const bucket = this.#readable(name);
-    if (bucket.hasGroups) this.expectGroups(name);
     if (bucket.unknown === "") return bucket;
     throw new HutchError(
       "unavailable",

@@ -34,7 +34,6 @@ import { RepeatedWarnings } from "../../../ports/minute-log.ts";
 import { NODE_PARAMETERS, type NodeParameters } from "./node-parameters.ts";
 import { NodeEvents } from "./node-events.ts";
 import { NodeWork } from "./node-work.ts";
-import { GROUPED_FORMAT } from "../buckets/grouped-format.ts";
 
 /** A mechanism declares the parts of the node that it needs. One that needs most of them takes the whole node. */
 export type NodeWith<Part extends keyof LocalNode> = Pick<LocalNode, Part>;
@@ -108,12 +107,7 @@ export class LocalNode {
     const newStamp = () => ({ hlc: this.tick(), node: this.id });
     this.buckets = new LocalBuckets(this, views, newStamp, () => this.#bucketsChanged());
     this.cluster = new KnownCluster(this, views);
-    // The first blob raises the store's format, and the node then refuses the first release as a peer.
-    store.allowBlobsWhen(() => this.cluster.versions.allHave("blobs"));
-    this.buckets.expectGroups = (name) => {
-      if (store.format < GROUPED_FORMAT)
-        this.cluster.versions.expectAll("groups", `use the grouped bucket "${name}"`);
-    };
+    store.allowBlobsWhen(() => true);
     warnOfMangledName(this.buckets, this.events, logger);
     this.data = new LocalData(this);
     this.work = new NodeWork(this, parts.stages);

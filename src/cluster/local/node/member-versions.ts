@@ -1,37 +1,50 @@
 /**
- * Version gates for a rolling upgrade: some kinds of buckets and values are available only when every member supports
- * them.
+ * The protocol versions of the members, for the features that wait for the end of a rolling upgrade. A member announces
+ * its version in its gossip record and in the handshake of a link. No version is stored, so a member that has been down
+ * since the whole cluster was stopped blocks no feature. Nor does one that is too old to be given a link.
  */
-import type { NodeId } from "../../../gossip/member.ts";
-import type { NodeWith } from "./local-node.ts";
-import { askForRemembered } from "./remembered-versions.ts";
-import { type RequiredCapability, has } from "../../peers/capabilities.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { type NodeId, announcedIn } from "../../../gossip/member.ts";
+import { type Capability, has } from "../../peers/capabilities.ts";
+import type { Peers } from "../../peers/peer-messages.ts";
+import { VERSIONS } from "../../peers/peer-protocol.ts";
+import type { ViewHolder } from "../view/view-holder.ts";
 
-type NodeParts = NodeWith<"id" | "config" | "peers" | "ports" | "cluster" | "view">;
+export class MemberVersions {
+  readonly #views: Pick<ViewHolder, "view">;
+  readonly #peers: Pick<Peers, "versionsOf">;
 
-/**
- * Throws `not-implemented` if a member does not support `version`, and `unavailable` if one has not announced its
- * versions.
- *
- * @param what the requested action, for the message: "make the bucket strong"
- */
-export async function expectMembers(
-  node: NodeParts,
-  capability: RequiredCapability,
-  what?: string,
-): Promise<void> {
-  if (node.cluster.versions.allHave(capability)) return;
-  await askForRemembered(node);
-  if (node.cluster.versions.allHave(capability)) return;
-  await Promise.all(node.view.others.map((other) => meet(node, other, capability)));
-  node.cluster.versions.expectAll(capability, what);
-}
+  constructor(views: Pick<ViewHolder, "view">, peers: Pick<Peers, "versionsOf">) {
+    this.#views = views;
+    this.#peers = peers;
+  }
 
-/** An old release announces its versions only in the handshake. The node may have been upgraded since. */
-async function meet(node: NodeParts, other: NodeId, capability: RequiredCapability): Promise<void> {
-  const { peers, config } = node;
-  const { versions } = node.cluster;
-  if (has(versions.of(other), capability)) return;
-  const { replicaTimeoutMs } = config;
-  await peers.call(other, { kind: "status" }, replicaTimeoutMs, "client").catch(() => undefined);
+  /** The newest protocol version that the member supports; `undefined` if that is not known. */
+  of(member: NodeId): number | undefined {
+    const { view } = this.#views;
+    if (member === view.self) return VERSIONS.max;
+    const record = view.members.get(member)?.record;
+    return (record && announcedIn(record)) ?? this.#peers.versionsOf(member)?.max;
+  }
+
+  /** A member of the previous release, up or down, that does not have the capability. Sends no message. */
+  oneWithout(capability: Capability): NodeId | undefined {
+    return this.#views.view.others.find((member) => {
+      const version = this.of(member) ?? 0;
+      return version >= VERSIONS.min && !has(version, capability);
+    });
+  }
+
+  /**
+   * @param what the requested action, for the message: "make the bucket strong"
+   * @throws HutchError `not-implemented`
+   */
+  expectAll(capability: Capability, what: string): void {
+    const older = this.oneWithout(capability);
+    if (older === undefined) return;
+    throw new HutchError(
+      "not-implemented",
+      `Cannot ${what} yet: node "${this.#views.view.nameOf(older)}" runs an older version; upgrade it first`,
+    );
+  }
 }

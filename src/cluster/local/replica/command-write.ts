@@ -81,8 +81,7 @@ export function runCommand(
  * read. The replicas then refuse this value, but it remains as a sibling, and as the newest one it would undo the
  * commands that the other coordinator has acknowledged since. So would its tombstone.
  */
-export function datedByRead(setting: WriteSetting, floorHlc: number, readAgeMs = 0): WriteSetting {
+export function datedByRead(setting: WriteSetting, readAgeMs = 0): WriteSetting {
   if (readAgeMs < STALE_READ_MS) return setting;
-  const readHlc = hlcOfWallMs(Math.floor(setting.nowMs - readAgeMs));
-  return { ...setting, hlc: Math.max(readHlc, Math.min(floorHlc + 1, setting.counter)) };
+  return { ...setting, hlc: hlcOfWallMs(Math.floor(setting.nowMs - readAgeMs)) };
 }

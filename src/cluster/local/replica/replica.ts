@@ -161,8 +161,6 @@ export class Replica {
   gate: MergeGate | undefined = undefined;
   /** Is the key in a range that was lost to corruption and is not healed yet? Its local record is then ignored. */
   isLost: ((internalKey: Uint8Array) => boolean) | undefined = undefined;
-  /** No command is dated back to this timestamp. An older node may delete all values up to it, whatever their dots. */
-  datingFloorHlc = 0;
   private readonly store: Store;
   private readonly answers: KeyAnswers;
   private readonly limits: ReplicaLimits;
@@ -273,7 +271,7 @@ export class Replica {
     this.collections.note(place, collectionBytes(change), nowMs);
     if (change.kind !== "delete") this.store.expectRoomFor("put");
     const setting = this.settingOf(before, place, undefined, nowMs, this.name.actor);
-    const dated = datedByRead(setting, this.datingFloorHlc, plan.readAgeMs);
+    const dated = datedByRead(setting, plan.readAgeMs);
     const decision = decideWrite(before, change, dated);
     const write = this.carryOut(place, change, decision, setting, undefined, plan, stored);
     return write.kind === "minted" ? { ...write, result } : write;

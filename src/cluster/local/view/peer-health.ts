@@ -8,17 +8,14 @@
  * other's conditional writes.
  */
 import type { NodeId } from "../../../gossip/member.ts";
-import { lacks } from "../../peers/capabilities.ts";
 import { LOSSY_TAIL_MS } from "../../peers/health/aside-verdict.ts";
 import { NO_DELAY } from "../../peers/health/link-delay.ts";
 import type { StandAside } from "../../peers/health/stand-aside.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
-import type { Relay, Versions } from "./relay.ts";
+import type { Relay } from "./relay.ts";
 import type { ActingReplica, ReplicaSet } from "./replica-set.ts";
 import type { ViewHolder } from "./view-holder.ts";
 
-/** The delay that is assumed of an older node, whose lease states none. */
-const UNKNOWN_DELAY_MS = 1000;
 /** Reads ask these groups in this order, and each group by delay. */
 const READ_RANKS = { replica: 0, fallback: 1, unreachable: 2, syncing: 3 } as const;
 
@@ -29,20 +26,12 @@ export class PeerHealth {
   readonly #peers: Peers;
   readonly #aside: StandAside;
   readonly #relay: Relay;
-  readonly #versions: Versions;
 
-  constructor(
-    views: ViewHolder,
-    peers: Peers,
-    aside: StandAside,
-    relay: Relay,
-    versions: Versions,
-  ) {
+  constructor(views: ViewHolder, peers: Peers, aside: StandAside, relay: Relay) {
     this.#views = views;
     this.#peers = peers;
     this.#aside = aside;
     this.#relay = relay;
-    this.#versions = versions;
   }
 
   /** Sorts in place, by insertion because there are only a few. */
@@ -87,7 +76,7 @@ export class PeerHealth {
     return Math.max(
       this.#peers.latencyMeanMs(node, nowMs),
       tailMs >= LOSSY_TAIL_MS ? tailMs : distanceMs,
-      lease === undefined ? 0 : (lease.delayMs ?? UNKNOWN_DELAY_MS),
+      lease?.delayMs ?? 0,
     );
   }
 
@@ -116,16 +105,7 @@ export class PeerHealth {
 
   #keepsPosition(set: ReplicaSet, node: NodeId, waitsForLink: boolean): boolean {
     if (this.isOwnFault(set, node) || this.#relay.hasWayTo(node)) return true;
-    return waitsForLink && !this.#aside.has(node) && this.mayRunCommands(set, node);
-  }
-
-  /**
-   * True if no other replica may run the key's commands in its place. An older node keeps them while it is only
-   * suspected, because its refused commands would undo those of a successor (`replica/command-write.ts`).
-   */
-  mayRunCommands(set: ReplicaSet, node: NodeId): boolean {
-    if (set.isAliveForOthers(node)) return true;
-    return lacks(this.#versions.of(node), "datedCommands") && !set.isDown(node);
+    return waitsForLink && !this.#aside.has(node) && set.isAliveForOthers(node);
   }
 
   /**

@@ -19,7 +19,6 @@ import { DecodeError, readSent } from "../../../base/encoding/byte-reader.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
 import { type NodeId, generationOf } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { has } from "../../peers/capabilities.ts";
 import { FAILING_TAIL_MS } from "../../peers/health/link-delay.ts";
 import type { StandAside } from "../../peers/health/stand-aside.ts";
 import { failedReplyOf } from "../../peers/peer-failure.ts";
@@ -46,7 +45,7 @@ const CANDIDATES_MAX = 8;
 /** A relay gives up this long before the origin, whose link to it would otherwise count a timeout. */
 const RETURN_MS = 20;
 
-/** As in `node/announced-versions.ts`, which also knows the members to which no link has opened. */
+/** As in `node/member-versions.ts`, which also knows the members to which no link has opened. */
 export interface Versions {
   of(node: NodeId): number | undefined;
 }
@@ -122,10 +121,9 @@ export class Relay implements Caller {
 
   /** No way to or through a node that loses packets is better than the direct one. */
   #takesPart(node: NodeId): boolean {
-    const { views, versions, aside } = this.#cluster;
+    const { views, aside } = this.#cluster;
     if (views.view.members.get(node)?.liveness !== "alive") return false;
-    if (this.#peers.isConnectionRefused(node) || aside.isLossy(node)) return false;
-    return has(versions.of(node), "relays");
+    return !this.#peers.isConnectionRefused(node) && !aside.isLossy(node);
   }
 
   async #callThrough(
@@ -143,7 +141,7 @@ export class Relay implements Caller {
       origin: views.view.self,
       target,
       generation: generationOf(views.view.incarnationOf(target)),
-      version: Math.min(VERSIONS.max, versions.of(target) ?? 0),
+      version: Math.min(VERSIONS.max, versions.of(target) ?? VERSIONS.min),
       request: encoded,
     });
     this.sentCount++;

@@ -11,7 +11,6 @@ import { WriteBatch } from "../../../storage/store.ts";
 import { isRemembered } from "../../keys/replicated/recall-attempt.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { admitted } from "../../local/node/take-state.ts";
-import { lacks } from "../../peers/capabilities.ts";
 import { ask } from "../../peers/topics.ts";
 
 const FORMAT = 1;
@@ -51,7 +50,7 @@ export async function handOverAttempts(
     .some(
       (n) => view.owners(partition, n).includes(id) && !view.nextOwners(partition, n).includes(id),
     );
-  if (!isGivenUp || lacks(cluster.versions.of(target), "movedAttempts")) return;
+  if (!isGivenUp) return;
   const entriesMax = node.parameters.attemptsPageEntries;
   const upper = prefixOf(partition, IDEMPOTENCY_KEY_MARK + 1);
   for (let lower: Uint8Array | undefined = prefixOf(partition); lower !== undefined;) {

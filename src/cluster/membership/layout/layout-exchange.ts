@@ -2,9 +2,8 @@
  * One exchange of layout states between two nodes, in which each merges the state of the other.
  *
  * A large cluster sends summaries (`layout-summary.ts`). If the receiver lacks a part, the sender tries a longer
- * summary, and then the whole state. Small clusters and nodes of older versions exchange whole states.
+ * summary, and then the whole state. Small clusters exchange whole states.
  */
-import { HutchError } from "../../../base/errors.ts";
 import {
   type Message,
   type ValueOf,
@@ -16,7 +15,6 @@ import {
 import { type NodeId, SMALL_CLUSTER_MAX } from "../../../gossip/member.ts";
 import { LayoutState } from "../../../ring/layout-state.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import { lacks } from "../../peers/capabilities.ts";
 import { ask } from "../../peers/topics.ts";
 import { type Assumed, LayoutSummaries, milestoneOf, SUMMARY } from "./layout-summary.ts";
 
@@ -59,11 +57,6 @@ export class LayoutExchange {
     this.learn = learn;
   }
 
-  /** True if `other` is known to run a version without summaries. */
-  isOlder(other: NodeId): boolean {
-    return lacks(this.node.peers.versionsOf(other)?.max, "layoutSummaries");
-  }
-
   /** Returns true if `other` has responded. Never rejects. */
   async send(other: NodeId, state: LayoutState, purpose: Purpose): Promise<boolean> {
     try {
@@ -83,10 +76,8 @@ export class LayoutExchange {
       { version: 0, hasRest: false },
     ];
     for (const assumed of attempts) {
-      if (this.isOlder(other)) return false;
       const summary = this.summaries.summaryOf(state, assumed);
-      const body = await this.ask(other, LAYOUT_NEWS.encode({ purpose, summary })).catch(ifRefused);
-      if (body === undefined) return false;
+      const body = await this.ask(other, LAYOUT_NEWS.encode({ purpose, summary }));
       const response = LAYOUT_NEWS_RESPONSE.decode(body);
       if (response.kind === "merged") return true;
       if (response.kind === "lacking") continue;
@@ -126,10 +117,4 @@ export class LayoutExchange {
 /** The state outlives its message, so the bytes are copied. */
 function decoded(bytes: Uint8Array): LayoutState {
   return LayoutState.decode(bytes.slice());
-}
-
-/** An older node refuses a summary, if that is the first message on a new link. */
-function ifRefused(thrown: unknown): undefined {
-  if (thrown instanceof HutchError && thrown.code === "bad-request") return undefined;
-  throw thrown;
 }

@@ -439,7 +439,6 @@ export class LayoutManager {
     if (this.isAbsent) return;
     await this.handover.dropForeign();
     await this.save();
-    await this.votes.forgetAbsences(this.saved);
     this.droppedFor = version;
   }
 

@@ -103,9 +103,7 @@ export class LayoutSpread {
     const aggregator = aggregatorOf(view);
     this.reportedTo = aggregator;
     if (aggregator === id) return this.announceMilestone();
-    // A node of an older version does not announce what it is told.
-    if (aggregator === undefined || this.exchange.isOlder(aggregator))
-      return void (await this.tell());
+    if (aggregator === undefined) return void (await this.tell());
     if (!(await this.send(aggregator, "report"))) this.reportedTo = undefined;
   }
 

@@ -63,7 +63,6 @@ import {
   variants,
   varint,
 } from "../../../base/encoding/message-table.ts";
-import { has } from "../../peers/capabilities.ts";
 import { ask } from "../../peers/topics.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
@@ -195,7 +194,10 @@ export class LayoutVotes {
       const ballot = { round: round + 1, node: self };
       const about = { baseVersion: base.version, baseHash: layoutHash(base), ballot };
       if (attempt > 0 && wanted.lost.length > 0)
-        await this.askAll(this.readersOfRemovals(voters), { kind: "removal", ...about });
+        await this.askAll(
+          voters.filter((id) => id === self || this.node.view.isUp(id)),
+          { kind: "removal", ...about },
+        );
       const promises = await this.askAll(voters, { kind: "prepare", ...about });
       round = Math.max(round + 1, ...promises.map(({ promised }) => promised.round));
       const kept = promises.filter(({ isGranted }) => isGranted);
@@ -205,7 +207,7 @@ export class LayoutVotes {
       const proposal = earlier === undefined || isTooLate(earlier, state) ? wanted : earlier;
       if (proposal === wanted) confirm?.();
       const accept = { kind: "accept", ...about, proposal } as const;
-      const votes = await this.askAll(voters, accept, shortened(accept, state));
+      const votes = await this.askAll(voters, shortened(accept, state));
       granted = votes.filter(({ isGranted }) => isGranted).length;
       if (granted >= needed) return proposal;
     }
@@ -224,19 +226,9 @@ export class LayoutVotes {
     return proposal !== undefined && proposal.lost.length > 0 ? proposal : undefined;
   }
 
-  private readersOfRemovals(voters: readonly NodeId[]): NodeId[] {
-    const { id, peers, view } = this.node;
-    const canRead = (node: NodeId): boolean =>
-      view.isUp(node) && has(peers.versionsOf(node)?.max, "removalNotices");
-    return voters.filter((node) => node === id || canRead(node));
-  }
-
-  /** @param short the same question, for the voters that can read differences */
-  private askAll(voters: readonly NodeId[], question: Question, short = question): Promise<Vote[]> {
-    const [body, shortBody] = [PROPOSE.encode(question), PROPOSE.encode(short)];
-    const canRead = (node: NodeId): boolean =>
-      short !== question && has(this.node.peers.versionsOf(node)?.max, "layoutSummaries");
-    return Promise.all(voters.map((node) => this.ask(node, canRead(node) ? shortBody : body)));
+  private askAll(voters: readonly NodeId[], question: Question): Promise<Vote[]> {
+    const body = PROPOSE.encode(question);
+    return Promise.all(voters.map((node) => this.ask(node, body)));
   }
 
   private async ask(node: NodeId, body: Uint8Array): Promise<Vote> {
@@ -381,24 +373,6 @@ export class LayoutVotes {
     for (const { promised } of votes) if (order(promised, ballot) > 0) ballot = promised;
     this.outdatedVersion = undefined;
     await this.promise(version, ballot, highestOf(votes));
-  }
-
-  /**
-   * Deletes the stored vote if it names absences and its version has been decided. An older release cannot read such a
-   * vote, and could not vote after a downgrade.
-   *
-   * @param saved the layout state on disk
-   */
-  forgetAbsences(saved: LayoutState): Promise<void> {
-    const { store } = this.node;
-    return this.turns.run(async () => {
-      const fetching = this.whenCached();
-      if (fetching !== undefined) await fetching;
-      // Healing replaces an unreadable entry.
-      const kept = attempt(CorruptionError, () => ownEntry(store, PROMISE.start, KEPT));
-      if (kept?.vote.accepted?.proposal.absent !== undefined && kept.version < saved.nextVersion)
-        await store.apply(new WriteBatch().delete(PROMISE.start));
-    });
   }
 
   /** Waits for the stored vote; see `Store.whenCached`. */

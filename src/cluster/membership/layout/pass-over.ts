@@ -70,14 +70,14 @@ export class PassOver {
   /** The version that this node should propose now, if any. */
   proposal(): Proposal | undefined {
     const { view, clock, config } = this.node;
-    const { versions, copies } = this.node.cluster;
+    const { copies } = this.node.cluster;
     if (!view.isChanging || config.passOverAfterMs === 0) return undefined;
     if (copies.isIncomplete) return undefined;
     if (this.delay?.view !== view) this.delay = this.delayIn(view);
     const { down, dueMs } = this.delay;
     if (clock.monoMs() < Math.max(dueMs, this.notBeforeMs)) return undefined;
     this.notBeforeMs = clock.monoMs() + TURN_MS;
-    if (!versions.allHave("passingOver") || !this.keepsMajorities(down)) return undefined;
+    if (!this.keepsMajorities(down)) return undefined;
     const { state } = view;
     const layout = state.nextAs(state.newest);
     return { layout, lost: [], absent: absencesOf(this.node, down, layout.version) };

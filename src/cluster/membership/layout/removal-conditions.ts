@@ -119,7 +119,7 @@ export function reportObstacle(
 ): string {
   for (const id of remainingIn(view)) {
     const [name, report] = [view.nameOf(id), reports.get(id)];
-    if (report === undefined) return `${name} does not respond, or runs an earlier release`;
+    if (report === undefined) return `${name} does not respond`;
     if (report.leftMs === undefined) return `${name} runs without remove-dead-after`;
     if (report.layoutHash !== own.layoutHash || report.copiesVersion !== own.copiesVersion)
       return `${name} has another layout or other replication factors`;

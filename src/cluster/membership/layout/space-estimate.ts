@@ -17,7 +17,6 @@
  *   and adding a node is its remedy.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../quorum/operation.ts";
 import type { Layout } from "../../../ring/layout.ts";
@@ -201,7 +200,6 @@ async function askDisks({ view, store, cluster }: EstimatingNode, next: Layout) 
       return disk;
     } catch (thrown) {
       if (!isExpected(thrown)) throw thrown;
-      if (thrown instanceof HutchError && thrown.code === "not-implemented") responding.add(id);
       return undefined;
     }
   };

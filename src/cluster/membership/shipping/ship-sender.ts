@@ -3,7 +3,7 @@
  * (`ship-receiver.ts`). The event loop only passes on what a worker has packed (`ship-pages.ts`).
  *
  * Shipping promises nothing. The Merkle exchange that follows finds every record that was not shipped, so a receiver
- * that refuses it, as a node of an older version does with `not-implemented`, gets everything by that exchange.
+ * that refuses it gets everything by that exchange.
  */
 import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
@@ -159,7 +159,7 @@ export class ShipSender {
     return progress;
   }
 
-  /** Keeps a shipment alive, also at an earlier release. A page with an empty cursor would be the last one. */
+  /** Keeps a shipment alive. A page with an empty cursor would be the last one. */
   private emptyPageAt(cursor: Uint8Array): VouchedPage | undefined {
     if (cursor.length === 0) return undefined;
     const records = pageRecords(this.tree.partition).encode([]);

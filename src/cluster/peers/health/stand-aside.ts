@@ -28,13 +28,12 @@ import type { Clock } from "../../../ports/clock.ts";
 import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
 import { ASIDE_CAUSES, type AsideCause, type AsideVerdict } from "./aside-verdict.ts";
 
-/** The lease of an older node has no verdict, and means that it is slow. */
-export interface AsideLease extends Partial<AsideVerdict> {
+export interface AsideLease extends AsideVerdict {
   /** Monotonic. */
   readonly untilMs: number;
 }
 
-/** By the nodes that have passed a write on. An older node names no cause. */
+/** By the nodes that have passed a write on. */
 export type ToldCauses = ReadonlyMap<NodeId, AsideCause | undefined>;
 
 /** After its last lease, a node waits this long for the writes that the next replica is still coordinating. */
@@ -58,8 +57,7 @@ export class StandAside {
 
   /** `undefined` for a node that does not stand aside. */
   causeOf(node: NodeId): AsideCause | undefined {
-    const lease = this.leaseOf(node);
-    return lease && (lease.cause ?? "slow");
+    return this.leaseOf(node)?.cause;
   }
 
   /** A steady distance is no fault. */

@@ -164,9 +164,9 @@ export class UnopenedLink implements LinkEvents {
   }
 
   /** Hands the link to its owner, after the answerer has proved that it has the key. */
-  open(keys: LinkKeys, mayBind: boolean, open: (link: Link) => LinkEvents): void {
+  open(keys: LinkKeys, open: (link: Link) => LinkEvents): void {
     const link = new SealedLink(this.#inner, keys);
-    if (mayBind) link.sendExporter();
+    link.sendExporter();
     this.#events = link.begin(open);
     if (this.#endReason !== undefined) this.#events.ended(this.#endReason);
   }

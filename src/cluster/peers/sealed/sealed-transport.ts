@@ -36,8 +36,6 @@ import {
   type Opening,
 } from "./link-greeting.ts";
 import { NonceCache } from "./replay-window.ts";
-import { has } from "../capabilities.ts";
-import { decodeHello } from "../peer-protocol.ts";
 import { CLOCKS_APART, NOT_AUTHENTICATED, NOT_NOW, refusedLink } from "../peer-refusal.ts";
 import { type SealParts, SECONDS_APART_MAX } from "./sealed-datagrams.ts";
 import { type LinkKeys, SealedLink, UnopenedLink } from "./sealed-link.ts";
@@ -146,8 +144,7 @@ export class SealedTransport implements Transport {
     }
     const session = greeter.sessionKeys(opening.mac, answering.mac);
     const { toAnswerer: outgoing, toOpener: incoming } = session;
-    const mayBind = announcesBinding(hello) && announcesBinding(answering.hello);
-    unopened?.open({ cipher, clusterKey: key, outgoing, incoming }, mayBind, open);
+    unopened?.open({ cipher, clusterKey: key, outgoing, incoming }, open);
     return answering.hello;
   }
 
@@ -248,10 +245,6 @@ export class SealedTransport implements Transport {
       new SealedLink(link, keys).begin((sealed) => answer.open(sealed));
     return { kind: "accepted", hello: ANSWERING.encode({ nonce, mac, hello: answer.hello }), open };
   }
-}
-
-function announcesBinding(hello: Uint8Array): boolean {
-  return has(attempt(DecodeError, () => decodeHello(hello))?.versions.max, "channelBinding");
 }
 
 /** Treats `localhost` and its numeric address as the same. */

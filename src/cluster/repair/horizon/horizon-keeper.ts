@@ -17,7 +17,6 @@ import type { HorizonTimes } from "../../local/node/horizon.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
 import { Routine } from "../../peers/pacing/routine.ts";
-import { lacks } from "../../peers/capabilities.ts";
 import { type Topics, hear } from "../../peers/topics.ts";
 import { HorizonAnswers, type PeerRepair, roundLayoutOf } from "./horizon-answers.ts";
 import { HORIZON_QUESTION, type HorizonQuestion } from "./horizon-messages.ts";
@@ -89,13 +88,10 @@ export class HorizonKeeper implements Mechanism {
   async #step(): Promise<void> {
     const node = this.#node;
     const { view } = node;
-    const { versions } = node.cluster;
     const { horizon } = node.time;
     await horizon.dropIfAhead();
     if (horizon.isDiskInDoubt) await checkDisk(node);
     const members = [...view.planned.keys()];
-    horizon.hasOlderMember = members.some((id) => lacks(versions.of(id), "horizon"));
-    if (horizon.hasOlderMember) horizon.noteOlderMember();
     const isLeader = !members.some((id) => id < node.id && view.isServing(id));
     const layoutVersion = isLeader && horizon.isAwaited ? roundLayoutOf(node) : 0;
     if (this.#round?.layoutVersion !== layoutVersion) this.#round = undefined;

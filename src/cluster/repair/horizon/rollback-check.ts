@@ -12,7 +12,6 @@ import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { HorizonTimes } from "../../local/node/horizon.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import { has, lacks } from "../../peers/capabilities.ts";
 import { hear, survey } from "../../peers/topics.ts";
 import { HORIZON_QUESTION, TELL_ANSWER } from "./horizon-messages.ts";
 
@@ -53,10 +52,8 @@ export function adoptHorizon(node: NodeParts, times: HorizonTimes): Promise<void
 export async function checkDisk(node: NodeParts): Promise<void> {
   const { peers, view } = node;
   const { horizon, trusted } = node.time;
-  const { versions } = node.cluster;
   const isRecent = trusted.isVerified && !horizon.mayHavePassedDisk;
-  const hasNoWitness = view.others.every((id) => lacks(versions.of(id), "horizon"));
-  if (isRecent || hasNoWitness) horizon.isDiskInDoubt = false;
+  if (isRecent || view.others.length === 0) horizon.isDiskInDoubt = false;
   else
     await askForHorizon(
       node,
@@ -71,11 +68,8 @@ export async function checkDisk(node: NodeParts): Promise<void> {
 export async function askForHorizon(node: NodeParts, members: Iterable<NodeId>): Promise<boolean> {
   const { peers } = node;
   const { horizon } = node.time;
-  const { versions } = node.cluster;
   if (!horizon.mayHavePassedDisk && !horizon.isDiskInDoubt) return true;
-  const witnesses = [...members]
-    .filter((member) => has(versions.of(member), "horizon") && node.view.isUp(member))
-    .slice(0, WITNESSES_MAX);
+  const witnesses = [...members].filter((member) => node.view.isUp(member)).slice(0, WITNESSES_MAX);
   const told = await survey(witnesses, (member) =>
     hear(peers, member, TELL, TELL_ANSWER, CALL_TIMEOUT_MS, "replica"),
   );

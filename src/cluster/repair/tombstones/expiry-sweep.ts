@@ -110,9 +110,7 @@ export class ExpirySweep implements RecordObserver {
   }
 
   get #mayTrim(): boolean {
-    const { trusted } = this.#node.time;
-    const { versions } = this.#node.cluster;
-    return !trusted.isWrong && versions.allHave("trimming");
+    return !this.#node.time.trusted.isWrong;
   }
 
   /**

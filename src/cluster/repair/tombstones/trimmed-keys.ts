@@ -20,7 +20,6 @@ import {
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalState } from "../../local/node/local-data.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { lacks } from "../../peers/capabilities.ts";
 import { hear } from "../../peers/topics.ts";
 
 /** The memory of a waiting key, beside its bytes. */
@@ -73,10 +72,9 @@ export class TrimmedKeys {
   }
 
   async #sendTo(replica: NodeId, backlog: Backlog): Promise<void> {
-    const { cluster, parameters, store, view } = this.#node;
+    const { parameters, store, view } = this.#node;
     const { keys } = backlog;
-    if (!view.planned.has(replica) || lacks(cluster.versions.of(replica), "keyPages"))
-      this.counters.unsent += this.#take(backlog, keys.length).length;
+    if (!view.planned.has(replica)) this.counters.unsent += this.#take(backlog, keys.length).length;
     // A key that returns to the backlog waits for the next call.
     for (let left = keys.length; left > 0 && this.#maySend(replica, backlog);) {
       const taken = this.#take(

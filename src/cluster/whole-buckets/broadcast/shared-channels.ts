@@ -44,7 +44,6 @@ import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import { unattended } from "../../../ports/logger.ts";
 import { canReach } from "../../local/node/peer-choice.ts";
-import { lacks } from "../../peers/capabilities.ts";
 import { LOST_CHANNELS_MAX, LostChannels } from "./lost-channels.ts";
 
 type NodeParts = NodeWith<"id" | "clock" | "logger" | "peers" | "cluster" | "view" | "tick">;
@@ -230,7 +229,6 @@ export class SharedChannels extends Channels {
     const node = this.#node;
     try {
       while (!lost.isEmpty && !this.#isStopped && node.view.planned.has(id)) {
-        if (lacks(node.cluster.versions.of(id), "lostMessages")) return;
         if (node.view.isUp(id)) {
           const channels = lost.take();
           const answer = await this.#ask(id, { kind: "lost", channels }, BATCH_TIMEOUT_MS);

@@ -17,7 +17,6 @@ import type { BucketEntry } from "../../local/buckets/bucket-entry.ts";
 import { FENCES_MAX, kindIsChanging } from "../../local/buckets/bucket-fences.ts";
 import { CONFIGURED_BUCKETS_MAX } from "../../local/buckets/bucket-limits.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { expectMembers } from "../../local/node/member-versions.ts";
 import type { BucketAdmin } from "./bucket-admin.ts";
 
 /** An occupied bucket is looked at again after this time, because its tombstones may have been collected. */
@@ -60,7 +59,7 @@ export class AutomaticKind {
 
   /** A member of 0.11.0 would go on writing to the ordinary bucket, and its commands would not wait for a change. */
   get isPending(): boolean {
-    return this.#node.cluster.versions.someLack("strongDatabases");
+    return this.#node.cluster.versions.oneWithout("strongDatabases") !== undefined;
   }
 
   /** Nodes that cannot have strong buckets were configured so by choice. */
@@ -117,7 +116,6 @@ export class AutomaticKind {
   async #change(name: string): Promise<void> {
     this.#gate.admitChange();
     try {
-      await expectMembers(this.#node, "strongDatabases", `make bucket "${name}" strong`);
       if ((await this.#admin.makeStrongUnlessChosen(name)) === "occupied") this.#noteOccupied(name);
     } catch (thrown) {
       if (!this.isDecided(name)) throw this.#refusalOf(name, thrown);

@@ -40,9 +40,7 @@ import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
 import { shortageText, shortagesOf } from "../../membership/layout/space-estimate.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { expectMembers } from "../../local/node/member-versions.ts";
 import type { Listing } from "../listing/listing.ts";
-import { wholeBytesMax } from "../../../quorum/whole-value.ts";
 import { continuesTimeline } from "../../keys/strong/continues-timeline.ts";
 import { firstKeyPage, isProvenEmpty } from "../listing/proven-empty.ts";
 
@@ -246,21 +244,15 @@ export class BucketAdmin {
     wanted: BucketProperties,
   ): Promise<void> {
     this.node.buckets.expectRoom(name, { ...wanted, kindChosen: isKindChosen(properties) });
-    if (wanted.strong && wanted.readOnly) await expectMembers(this.node, "strongDatabases");
+    if (wanted.strong && wanted.readOnly)
+      this.node.cluster.versions.expectAll("strongDatabases", "make a strong bucket read-only");
     await this.expectLinkable(name, before, wanted, mode === "put" ? properties : wanted);
-    if (wholeBytesMax(wanted) < wanted.valueBytesMax) await expectMembers(this.node, "largeValues");
-    if (wanted.quotaBytes && !before.quotaBytes) await expectMembers(this.node, "quotas");
     if (wanted.expiryEvents === true && wanted.cache !== null)
       throw new HutchError(
         "bad-property",
         'Cannot give a cache "expiryEvents": it has no watches',
         { data: { property: "expiryEvents" } },
       );
-    if (wanted.expiryEvents === true && before.expiryEvents !== true)
-      await expectMembers(this.node, "expiryEvents");
-    if (namesClusters(wanted.consistency) && wanted.consistency !== before.consistency)
-      await expectMembers(this.node, "links", `make ${wanted.consistency} the default`);
-    await this.exchange.expectRoomEverywhere(name);
     if (wanted.cache !== null) this.expectRoom(name, wanted.cache);
   }
 
@@ -302,9 +294,8 @@ export class BucketAdmin {
     const setsN = this.layouts === undefined || (isStrong && !this.hasLayoutN(name));
     const propose = (): BucketEntry =>
       buckets.entryAfterSet(name, mode, this.toStore(setting, wanted, setsN), stamp);
-    const allowed = wanted.strong && !this.continuesTimelines ? "nothing" : "tombstones";
-    if (!(await changeKind(this.node, this.voter, { bucket: name, base, allowed, propose })))
-      return false;
+    const change = { bucket: name, base, allowed: "tombstones", propose } as const;
+    if (!(await changeKind(this.node, this.voter, change))) return false;
     if (wanted.cache === null && !setsN && !wanted.strong)
       await this.changeNAfterKind(name, wanted.n);
     return true;
@@ -332,7 +323,6 @@ export class BucketAdmin {
   }
 
   private async expectCacheable(name: string): Promise<void> {
-    await expectMembers(this.node, "caches");
     if (!(await isProvenEmpty(this.listing, this.node.buckets.served(name))))
       throw notEmpty(`make bucket "${name}" a cache: it holds keys; use a new bucket`);
   }
@@ -380,10 +370,6 @@ export class BucketAdmin {
         `Cannot replace the properties of bucket "${name}": it is linked to other clusters; ` +
           'say "links" and "readOnly" too, or change some properties with PATCH',
       );
-    const isNew =
-      `${wanted.links.join()} ${wanted.readOnly}` !== `${before.links.join()} ${before.readOnly}`;
-    if (isNew && (wanted.links.length > 0 || wanted.readOnly))
-      await expectMembers(this.node, "links");
     if (wanted.links.some((link) => !before.links.includes(link)))
       await this.expectNoLargeValue(name);
   }
@@ -416,7 +402,6 @@ export class BucketAdmin {
       throw notEmpty(`change "strong": bucket "${name}" holds keys; use a new bucket`);
     }
     if (this.strongObstacle !== undefined) throw notStrong(this.strongObstacle);
-    await expectMembers(this.node, "strong");
     if (await this.mayBeStrong(name, wanted.n)) return this.expectFixedN(name, before, wanted);
     throw notEmpty(
       `change "strong", or "n" of a strong bucket: bucket "${name}" holds keys, or tombstones ` +
@@ -424,13 +409,7 @@ export class BucketAdmin {
     );
   }
 
-  /** An older voter cannot tell the tombstones of a timeline from others. */
-  private get continuesTimelines(): boolean {
-    return this.node.cluster.versions.allHave("strongTombstones");
-  }
-
   private async mayBeStrong(name: string, n: number): Promise<boolean> {
-    if (!this.continuesTimelines) return this.isUntouched(name);
     const continues = continuesTimeline(this.node, n);
     const bucket = this.node.buckets.served(name);
     return (await this.listing.firstKeyWhere(bucket, (one) => !continues(one))) === undefined;
@@ -524,7 +503,6 @@ export class BucketAdmin {
       throw notEmpty(`delete bucket "${name}": it holds keys; delete them first`);
     const settledMs = horizon.settledMs(this.node.nowMs());
     buckets.expectRoomForDeletion(name, hlcOfWallMs(settledMs));
-    await this.exchange.expectRoomEverywhere(name);
   }
 
   /**
@@ -560,12 +538,9 @@ export class BucketAdmin {
   }
 }
 
-/** Consistency levels that older versions do not know. They would fail all requests to a bucket with such a default. */
-const namesClusters = (consistency: string): boolean => /^(local|each)_/i.test(consistency.trim());
-
-/** Whether a change of kind was aborted because a member is unreachable or too old to vote. */
+/** Whether a change of kind was aborted because a member is unreachable. */
 function lacksVoter(thrown: unknown): boolean {
-  return thrown instanceof HutchError && ["unavailable", "not-implemented"].includes(thrown.code);
+  return thrown instanceof HutchError && thrown.code === "unavailable";
 }
 
 function notStrong(why: string): HutchError {

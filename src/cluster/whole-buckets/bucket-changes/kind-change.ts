@@ -42,7 +42,7 @@ export interface KindChange {
 /**
  * Returns false, with nothing changed, if a concurrent change has intervened.
  *
- * @throws HutchError `bucket-not-empty`, `unavailable` or `not-implemented` with nothing changed, and
+ * @throws HutchError `bucket-not-empty` or `unavailable` with nothing changed, and
  * `write-indeterminate` if a member stopped responding during the vote
  */
 export async function changeKind(
@@ -154,11 +154,6 @@ class Proposer {
   #failureOf(member: NodeId, thrown: unknown): unknown {
     if (!isExpected(thrown) || member === this.#node.id) return thrown;
     if (!(thrown instanceof HutchError)) this.#fenced.delete(member);
-    else if (thrown.code === "not-implemented")
-      return new HutchError(
-        thrown.code,
-        this.#message(member, "runs an older version; upgrade it first"),
-      );
     return this.#unavailable(member, `has failed to respond (${messageOf(thrown)})`);
   }
 

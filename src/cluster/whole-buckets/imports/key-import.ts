@@ -4,23 +4,14 @@ import { type ErrorCode, HutchError } from "../../../base/errors.ts";
 import { recordFromJson } from "../../../causality/record-json.ts";
 import type { Record } from "../../../causality/record.ts";
 import { isLive, liveValues, newestSiblingOf } from "../../../causality/restore-plan.ts";
-import {
-  type Condition,
-  type ExportedKey,
-  NO_CONDITION,
-  type ReadRequest,
-  type ReadResult,
-  type WriteRequest,
-  type WriteResult,
-} from "../../../quorum/operation.ts";
+import type { ExportedKey } from "../../../quorum/operation.ts";
 import type { RestoreCounts, RestoreMode } from "../../../administration/restore.ts";
 import { expectRoomFor } from "../../../quorum/whole-value.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { importState, mayBeDeleted, untilReached } from "../../keys/replicated/import-state.ts";
 import { expectWritable } from "../../keys/request/impossible-write.ts";
-import { type KeyRestore, type RestoreParts, isOlderNode } from "./key-restore.ts";
-import { quorumOf, strictDefault } from "../../../quorum/parse-consistency.ts";
-import { importedWrite } from "../../keys/request/imported-write.ts";
+import { type KeyRestore, type RestoreParts } from "./key-restore.ts";
+import { quorumOf } from "../../../quorum/parse-consistency.ts";
 
 type NodeParts = NodeWith<"clock" | "time" | "buckets" | "cluster" | "data" | "view" | "nowMs">;
 
@@ -32,28 +23,19 @@ const OUTAGES: ReadonlySet<ErrorCode> = new Set([
   "write-indeterminate",
 ]);
 
-/** The operations of clients. */
-interface ClientKeys {
-  effectiveN(bucket: string): number;
-  read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
-  write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
-}
-
 /**
  * Both methods return the number of concurrent values that the bucket has dropped. After a success they add the key's
- * outcome to `counts`, unless it is unknown: without a quorum of primary replicas, or beside an older node.
+ * outcome to `counts`, unless it is unknown for lack of a quorum of primary replicas.
  */
 export class KeyImport {
   readonly #parts: RestoreParts;
   readonly #node: NodeParts;
   readonly #restore: KeyRestore;
-  readonly #keys: ClientKeys;
 
-  constructor(parts: RestoreParts, restore: KeyRestore, keys: ClientKeys) {
+  constructor(parts: RestoreParts, restore: KeyRestore) {
     this.#parts = parts;
     this.#node = parts.shared.node;
     this.#restore = restore;
-    this.#keys = keys;
   }
 
   /** Idempotent. A cache takes the newest sibling as a write, and so does a strong bucket that has no newer one. */
@@ -139,16 +121,11 @@ export class KeyImport {
       if (counts) counts[live.length > 0 ? "restored" : "expired"]++;
       return dropped;
     }
-    try {
-      const outcome = await this.#restore.importWrite(bucket, key, record, mode);
-      if (outcome === "maybeDeleted") throw mayBeDeleted();
-      if (counts) counts[outcome]++;
-      const isWritten = outcome === "restored" || outcome === "overwritten";
-      return isWritten || live.length === 0 ? dropped : 0;
-    } catch (thrown) {
-      if (!isOlderNode(thrown)) throw thrown;
-      return dropped + (await this.#writeAsClient(bucket, key, record, mode));
-    }
+    const outcome = await this.#restore.importWrite(bucket, key, record, mode);
+    if (outcome === "maybeDeleted") throw mayBeDeleted();
+    if (counts) counts[outcome]++;
+    const isWritten = outcome === "restored" || outcome === "overwritten";
+    return isWritten || live.length === 0 ? dropped : 0;
   }
 
   #writeToCache(bucket: string, key: Uint8Array, record: Record): Promise<boolean> {
@@ -156,36 +133,6 @@ export class KeyImport {
     return gate.counted(() =>
       protocols.cache.import(gate.placeForWrite(bucket, key, "cache"), key, record),
     );
-  }
-
-  /** During a rolling upgrade: the value gets the time of this write. */
-  async #writeAsClient(
-    bucket: string,
-    key: Uint8Array,
-    record: Record,
-    mode: RestoreMode,
-  ): Promise<number> {
-    const nowMs = this.#node.nowMs();
-    const live = liveValues(record, nowMs);
-    if (live.length === 0) return 0;
-    const { kind } = this.#node.buckets.served(bucket);
-    const consistency = strictDefault(kind, this.#keys.effectiveN(bucket));
-    let request = importedWrite(record, consistency, nowMs);
-    if (mode === "merge") {
-      const { siblings, context } = await this.#keys.read(bucket, key, request);
-      if (siblings.some(({ hlc }) => hlc >= live[0]!.payload.hlc)) return 0;
-      const condition: Condition =
-        context === "" ? { kind: "if-none-match", etags: "*" } : NO_CONDITION;
-      request = { ...request, context, condition };
-    }
-    try {
-      await this.#keys.write(bucket, key, request);
-      return live.length - 1;
-    } catch (thrown) {
-      // A write that came in between is newer, or belongs to the same import.
-      if (thrown instanceof HutchError && thrown.code === "precondition-failed") return 0;
-      throw thrown;
-    }
   }
 }
 

@@ -60,7 +60,6 @@ import { CHUNK_BYTES, LargeUpload } from "../../keys/large/large-values.ts";
 import { IMPORT_MS_MAX } from "../../keys/request/imported-write.ts";
 import { SavedState, largeValuesOf, withoutExpiredLarge } from "./saved-state.ts";
 import { UnsafeTombstones } from "./unsafe-tombstones.ts";
-import { trimmedByMs } from "../listing/listing.ts";
 import type { KeyProtocol } from "../../keys/request/key-protocol.ts";
 import type { RequestGate } from "../../keys/request/request-gate.ts";
 
@@ -98,16 +97,16 @@ export class KeyRestore {
   ): Promise<{ readonly record: unknown; readonly large: readonly LargeValue[] } | undefined> {
     if (!this.#node.buckets.served(bucket).kind.isDurable)
       throw new HutchError("bad-request", "Cannot save a key of a cache; read it with GET");
-    const held = withoutExpired(await this.#read(bucket, key), trimmedByMs(this.#node));
+    const held = withoutExpired(await this.#read(bucket, key), this.#node.nowMs());
     const state = withoutExpiredLarge(held, this.#node.nowMs());
     if (state.length === 0) return undefined;
     return { record: recordToJson(state), large: largeValuesOf(state) };
   }
 
   takesPages(bucket: string): boolean {
-    const { buckets, cluster, view } = this.#node;
+    const { buckets, view } = this.#node;
     const { strong, cache } = buckets.entryOf(bucket)?.explicit ?? {};
-    return !strong && !cache && view.down.length === 0 && cluster.versions.allHave("keyPages");
+    return !strong && !cache && view.down.length === 0;
   }
 
   takesProperties(bucket: string, savedMs: number): boolean {
@@ -220,18 +219,13 @@ export class KeyRestore {
   async verified(bucket: string, key: Uint8Array, record: Record): Promise<Record | undefined> {
     const { config } = this.#node;
     const collectableHlc = hlcOfWallMs(this.#node.nowMs() + config.driftMaxMs - config.gcDelayMs);
-    try {
-      await this.#begin(bucket);
-      if (record.every(({ counterMax }) => counterMax > collectableHlc)) return undefined;
-      if (mayHaveDeleted(this.#node.buckets.floors.of(bucket), maxHlc(record))) return undefined;
-      const { held, knownFloors } = await this.#readInPage(bucket, key);
-      if (knowsAll(held, record)) return undefined;
-      const floors = knownFloors ?? (await this.floors.at(this.#placeOf(bucket, key)));
-      return mayHaveDeleted(floors, maxHlc(record)) ? undefined : merge(held, record);
-    } catch (thrown) {
-      if (isOlderNode(thrown)) return undefined;
-      throw thrown;
-    }
+    await this.#begin(bucket);
+    if (record.every(({ counterMax }) => counterMax > collectableHlc)) return undefined;
+    if (mayHaveDeleted(this.#node.buckets.floors.of(bucket), maxHlc(record))) return undefined;
+    const { held, knownFloors } = await this.#readInPage(bucket, key);
+    if (knowsAll(held, record)) return undefined;
+    const floors = knownFloors ?? (await this.floors.at(this.#placeOf(bucket, key)));
+    return mayHaveDeleted(floors, maxHlc(record)) ? undefined : merge(held, record);
   }
 
   /** Sets the baseline of a bucket that was never used, before the first key is written. */
@@ -348,10 +342,6 @@ export class KeyRestore {
   #placeOf(bucket: string, key: Uint8Array): KeyPlace {
     return this.#node.buckets.placeOf(this.#node.buckets.served(bucket), key);
   }
-}
-
-export function isOlderNode(thrown: unknown): boolean {
-  return thrown instanceof HutchError && thrown.code === "not-implemented";
 }
 
 function refuseUnfit({ kind, properties }: Bucket, saved: Record): void {

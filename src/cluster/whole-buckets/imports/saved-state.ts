@@ -81,7 +81,7 @@ export function largeValuesOf(record: Record): readonly LargeValue[] {
   );
 }
 
-/** An expired large value is always trimmed, even beside a CRDT or an older member: its chunks may be gone. */
+/** An expired large value is always trimmed, even beside a CRDT: its chunks may be gone. */
 export function withoutExpiredLarge(record: Record, nowMs: number): Record {
   return record.map((entry) => ({
     ...entry,

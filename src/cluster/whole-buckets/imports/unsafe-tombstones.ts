@@ -3,7 +3,7 @@
  * Merging it is unsafe in two cases:
  *
  * - The clock of the exporting node was ahead, and the tombstone would destroy a value that is still live here.
- * - An older member or a linked cluster keeps whichever payload of a dot it had first, so replicas would stay apart.
+ * - A linked cluster may keep whichever payload of a dot it had first, so replicas would stay apart.
  *
  * Invariant: such a tombstone yields to the payload that a quorum holds. Otherwise it gets a new dot and keeps its
  * timestamp, which every version merges alike.
@@ -17,11 +17,9 @@ export class UnsafeTombstones {
   readonly #saved: Record;
   readonly #payloads: Payload[] = [];
 
-  constructor(node: NodeWith<"buckets" | "cluster" | "nowMs">, bucket: string, saved: Record) {
+  constructor(node: NodeWith<"buckets" | "nowMs">, bucket: string, saved: Record) {
     const isSafe = ({ expiresAtMs }: Payload): boolean =>
-      expiresAtMs <= node.nowMs() &&
-      node.buckets.served(bucket).properties.links.length === 0 &&
-      node.cluster.versions.allHave("trimming");
+      expiresAtMs <= node.nowMs() && node.buckets.served(bucket).properties.links.length === 0;
     this.#saved = saved;
     for (const { values } of saved)
       for (const { payload } of values)

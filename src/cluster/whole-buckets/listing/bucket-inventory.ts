@@ -91,8 +91,7 @@ export class BucketInventory {
   /**
    * Returns every bucket that holds a key or has properties, sorted by name.
    *
-   * @throws HutchError `unavailable` if too few replicas respond, `data-corrupt` for damage on a lone node, and
-   * `not-implemented` if a serving node runs an older version
+   * @throws HutchError `unavailable` if too few replicas respond, and `data-corrupt` for damage on a lone node
    */
   async all(): Promise<readonly InventoryBucket[]> {
     const { view } = this.node;
@@ -124,14 +123,7 @@ export class BucketInventory {
       for (const phase of INVENTORY_PHASES) await this.readPhase(id, phase, survey);
     } catch (thrown) {
       if (!isExpected(thrown)) throw thrown;
-      const code = thrown instanceof HutchError ? thrown.code : undefined;
-      if (code === "not-implemented")
-        throw new HutchError(
-          "not-implemented",
-          `Cannot list all buckets yet: node "${view.nameOf(id)}" runs an older version; upgrade it first`,
-          { cause: thrown },
-        );
-      survey.hasDamage ||= code === "data-corrupt";
+      survey.hasDamage ||= thrown instanceof HutchError && thrown.code === "data-corrupt";
       survey.failures.set(id, `has failed to respond (${messageOf(thrown)})`);
     }
   }

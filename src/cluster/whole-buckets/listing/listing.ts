@@ -144,7 +144,7 @@ export class Listing {
   ): AsyncGenerator<ExportedKey> {
     const lower = greater(prefix, after.length === 0 ? after : concatBytes(after, ZERO));
     const upper = prefix.length === 0 ? undefined : prefixSuccessor(prefix);
-    const expiredByMs = trimmedByMs(this.node);
+    const expiredByMs = this.node.nowMs();
     using scan = this.scan(bucket, { lower, upper }, false, Infinity);
     using turn = new ExportTurn(this.node.clock, this.exportTurns);
     try {
@@ -230,7 +230,7 @@ export class Listing {
     untilMs = Infinity,
   ): KeyScan {
     const { node: local, answers, pageKeysMax } = this;
-    const { store, clock, identity, view, cluster } = local;
+    const { store, clock, identity, view } = local;
     const isOneGroup = isWithinGroup(bucket.prefix, range.lower, range.upper);
     const partition = isOneGroup ? local.buckets.placeOf(bucket, range.lower).partition : undefined;
     if (view.isWhole) {
@@ -249,9 +249,6 @@ export class Listing {
             only,
           );
     }
-    const areAllCurrent = cluster.versions.allHave("leanScans");
-    const content = areAllCurrent ? wanted : "records";
-    const expiredByMs = Math.floor(areAllCurrent ? local.nowMs() : trimmedByMs(local));
     const plan = {
       local,
       answers,
@@ -260,20 +257,12 @@ export class Listing {
       isReverse,
       wantedKeys,
       pageKeysMax,
-      content,
-      expiredByMs,
+      content: wanted,
+      expiredByMs: Math.floor(local.nowMs()),
       untilMs,
     };
     return new ClusterScan(plan, range);
   }
-}
-
-/**
- * Scans and exports trim the values that have expired by this time. It is 0 beside an older member, which cannot trim a
- * scan, and would import such an export without the care of `imports/unsafe-tombstones.ts`.
- */
-export function trimmedByMs(node: LocalNode): number {
-  return node.cluster.versions.allHave("trimming") ? node.nowMs() : 0;
 }
 
 /**

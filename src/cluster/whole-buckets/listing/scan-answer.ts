@@ -68,14 +68,12 @@ export class ScanAnswers {
     const partitions = new PartitionSet(message.partitions);
     const page = new ScannedPage(message, clock, clock.monoMs() + READING_SHARE * budgetMs);
     const bytes = page.bytesMax + Math.min(HELD_BYTES_MAX, PARTITION_BYTES * partitions.size);
-    // An older coordinator does not ask again.
-    const patienceMs = message.kind === "range" ? WAITING_SHARE * budgetMs : budgetMs;
     const waiting = this.memory.take(message.bucket, bytes, {
-      deadlineMs: clock.monoMs() + patienceMs,
+      deadlineMs: clock.monoMs() + WAITING_SHARE * budgetMs,
       signal: undefined,
     });
     if (waiting !== undefined) await waiting;
-    const reader = "reader" in message ? message.reader : "";
+    const { reader } = message;
     let scan: LocalScan | undefined;
     try {
       if (reader !== "")
@@ -110,7 +108,7 @@ export class ScanAnswers {
     }
     expectFilled(this.#node, name, partitions);
     const bucket = buckets.get(name);
-    return message.kind === "range" && message.content !== "records"
+    return message.content !== "records"
       ? new LiveScan(this.#node, bucket, range, message, partitions)
       : new BucketScan(store, clock, bucket.prefix, identity.q, range, isReverse, partitions);
   }
@@ -135,15 +133,15 @@ class ScannedPage {
     this.#message = message;
     this.#clock = clock;
     this.#untilMs = untilMs;
-    this.#isForNames = message.kind === "range" && message.content === "names";
-    this.#digested = new PartitionSet("digested" in message ? message.digested : EMPTY_BYTES);
+    this.#isForNames = message.content === "names";
+    this.#digested = new PartitionSet(message.digested);
     this.bytesMax = Math.min(message.bytesMax, PAGE_BYTES_MAX);
   }
 
   /** A page of values that has all its keys is usually all that its reader wanted. */
   get isLikelyContinued(): boolean {
     const message = this.#message;
-    const isForValues = message.kind === "range" && message.content === "values";
+    const isForValues = message.content === "values";
     return this.hasMore && !(isForValues && this.#entries.length >= message.keysMax);
   }
 
@@ -215,8 +213,7 @@ class ScannedPage {
 
   /** The clock of the asking node decides, so a replica whose clock is ahead hides no live value. */
   #sent(scan: LocalScan, stored: Uint8Array): Uint8Array {
-    const message = this.#message;
-    const record = message.kind === "scan" ? stored : trimmed(stored, message.expiredByMs);
+    const record = trimmed(stored, this.#message.expiredByMs);
     const isDigested =
       scan instanceof BucketScan &&
       record.length >= DIGESTED_BYTES_MIN &&

@@ -22,7 +22,6 @@ import {
 } from "../../peers/peer-messages.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { has } from "../../peers/capabilities.ts";
 import { tooManyScans } from "./scan-memory.ts";
 import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, type ScanAnswers } from "./scan-answer.ts";
 
@@ -43,7 +42,6 @@ export interface ScanPlan {
   /** The node that runs the scan. */
   readonly local: LocalNode;
   readonly answers: ScanAnswers;
-  /** Anything but `records` requires that all members have `leanScans`. */
   readonly content: ScanContent;
   /** The monotonic time after which a busy replica is not asked again. */
   readonly untilMs: number;
@@ -55,7 +53,7 @@ export interface ScanPlan {
   readonly wantedKeys: number;
   /** The most keys in one page of a source. */
   readonly pageKeysMax: number;
-  /** Values that have expired by this time come as tombstones; 0 for none. */
+  /** Values that have expired by this time come as tombstones. */
   readonly expiredByMs: number;
 }
 
@@ -172,8 +170,8 @@ export class ScanSource {
     const { local, bucket, isReverse, content, expiredByMs, pageKeysMax } = this.plan;
     if (this.keysTaken > 0 || (content === "values" && this.plan.partition === undefined))
       this.reader ||= hex(local.ports.random.bytes(READER_BYTES));
-    const message = {
-      kind: this.kindOfPage(),
+    const message: ScanMessage = {
+      kind: "range",
       bucket: bucket.name,
       partitions: this.partitions.bytes,
       lower: this.range.lower,
@@ -191,17 +189,6 @@ export class ScanSource {
     return this.answerTo(message);
   }
 
-  /** The message of an older node has only the first of these fields. */
-  private kindOfPage(): ScanMessage["kind"] {
-    const { local, content, wantedKeys, expiredByMs, isReverse } = this.plan;
-    if (content !== "records") return "range";
-    const version = local.cluster.versions.of(this.node) ?? 0;
-    if (has(version, "leanScans")) return "range";
-    const isLong = this.reader !== "" && wantedKeys > PAGE_KEYS_MAX && !isReverse;
-    if (isLong && has(version, "keyPages")) return "resume";
-    return expiredByMs === 0 ? "scan" : "list";
-  }
-
   /** Load is no failure: another replica would have to repeat the work, and is likely as busy. */
   private async answerTo(message: ScanMessage): Promise<Outcome> {
     const { local, answers } = this.plan;
@@ -209,9 +196,7 @@ export class ScanSource {
       if (this.node === local.id) return await answers.answer(message);
       const reply = await local.cluster.relay.call(this.node, message, SCAN_TIMEOUT_MS, "client");
       if (reply.kind === "scan") return reply;
-      return message.kind === "range" && reply.kind === "failed" && reply.code === "overloaded"
-        ? "busy"
-        : "failed";
+      return reply.kind === "failed" && reply.code === "overloaded" ? "busy" : "failed";
     } catch (thrown) {
       if (thrown instanceof HutchError) return thrown.code === "overloaded" ? "busy" : "failed";
       if (thrown instanceof PeerError) return "failed";

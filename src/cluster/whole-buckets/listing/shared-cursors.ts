@@ -7,7 +7,7 @@
  *   request    u8 2 | number, a string | scope | count
  *   answer     u8 2 | if the cursor is known: the last key scanned | if read ahead: names, the next number
  *
- * Beside a member of 0.8.0 or earlier:
+ * A node of 0.11.0 asks in the first format while it remembers a dead member of 0.8.0 or earlier:
  *
  *   request    u8 1 | number, a string
  *   answer     u8 1 | the last key scanned; empty if the cursor is unknown
@@ -15,7 +15,6 @@
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import {
   type Field,
-  type Message,
   between,
   bytesUpTo,
   flag,
@@ -46,7 +45,6 @@ type NodeParts = NodeWith<"id" | "clock" | "cluster" | "ports" | "view">;
 
 /** The hexadecimal digits of `NUMBER_STEP`. */
 const ID_DIGITS = 5;
-/** Those of 0.8.0 have up to 16 digits. */
 const NUMBER = /^[1-9]\d{0,15}$/;
 const KEY_BYTES_MAX = 1024;
 const ANSWER_TIMEOUT_MS = 2000;
@@ -104,19 +102,17 @@ export class SharedCursors implements ScanCursors {
     return position;
   }
 
-  async #ask(
+  #ask(
     other: NodeId,
     cursor: string,
     request: PageRequest,
     timeoutMs: number,
   ): Promise<Position | undefined> {
-    const { relay, versions } = this.#node.cluster;
-    const send = <Answer>(body: Uint8Array, answer: Message<Answer>): Promise<Answer | undefined> =>
-      hear(relay, other, { topic: "cursor", body }, answer, timeoutMs, "client");
-    if (versions.allHave("scanPages"))
-      return send(PAGE_QUESTION.encode({ cursor, ...request }), PAGE_ANSWER);
-    const after = await send(CURSOR_QUESTION.encode(cursor), CURSOR_ANSWER);
-    return after === undefined || after.length === 0 ? undefined : { after, page: undefined };
+    const question = {
+      topic: "cursor",
+      body: PAGE_QUESTION.encode({ cursor, ...request }),
+    } as const;
+    return hear(this.#node.cluster.relay, other, question, PAGE_ANSWER, timeoutMs, "client");
   }
 
   #answer(body: Uint8Array): Uint8Array {

@@ -28,7 +28,6 @@ import { DEFAULT_BUCKET_PROPERTIES, type ExportedKey } from "../../../quorum/ope
 import type { RequestGate } from "../../keys/request/request-gate.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { expectMembers } from "../../local/node/member-versions.ts";
 import type { KeptScans } from "../listing/kept-scans.ts";
 import type { ChangeFeed } from "../watching/change-feed.ts";
 import { type FeedPosition, positionAt } from "../watching/changes-message.ts";
@@ -59,7 +58,6 @@ export class RecoveryPoints implements RecoveryPointApi {
 
   async begin(previous: string): Promise<PointMarker> {
     this.#gate.admit();
-    await expectMembers(this.#node, "recoveryPoints");
     const before = previous === "" ? undefined : this.#positionsIn(previous);
     const beganMs = Math.floor(this.#node.nowMs());
     const sinceMs = before?.beganMs ?? beganMs;

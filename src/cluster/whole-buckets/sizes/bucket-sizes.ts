@@ -3,7 +3,7 @@
  *
  * Every node reports the size of its replicas and the number of partitions that these cover. The mean for a partition,
  * times the number of partitions, is the size of the bucket. That holds for any replication factor, and also without
- * the nodes that are down or run an older version. A cache has one replica of a key, so its shares are added. So are
+ * the nodes that are down. A cache has one replica of a key, so its shares are added. So are
  * those of a grouped bucket, whose partitions differ: each is counted by its first serving replica.
  *
  * A node may report an old count, so each size has an age: that of the oldest count in it.
@@ -14,14 +14,13 @@ import type { BucketSize } from "../../../administration/reports.ts";
 import type { Caches } from "../../keys/cache/caches.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
-import { has } from "../../peers/capabilities.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import { COUNT_WAIT_MS, LocalSizes, SIZE_AGE_MS } from "./local-sizes.ts";
 import {
-  DATED_SIZES_ANSWER,
   SIZED_BUCKETS_MAX,
   SIZES_ANSWER,
   SIZES_QUESTION,
+  type Amounts,
   type Share,
   failedNames,
 } from "./size-messages.ts";
@@ -30,10 +29,8 @@ import { canReach } from "../../local/node/peer-choice.ts";
 
 const ANSWER_TIMEOUT_MS = COUNT_WAIT_MS + 250;
 
-/** An older node reports no age. */
-type ReportedShare = Share & { readonly ageMs?: number };
 /** `countedAtMs` is on this node's monotonic clock. */
-type HeardShare = Share & { readonly countedAtMs: number | undefined };
+type HeardShare = Amounts & { readonly countedAtMs: number };
 
 export interface Estimate {
   size: BucketSize | undefined;
@@ -47,11 +44,8 @@ export interface Estimate {
 
 export class BucketSizes implements Mechanism {
   readonly topics: Topics = {
-    sizes: async (body) => {
-      const { names, wantsAges } = SIZES_QUESTION.decode(body);
-      const shares = await this.#local.sharesOf(names);
-      return (wantsAges ? DATED_SIZES_ANSWER : SIZES_ANSWER).encode(shares);
-    },
+    sizes: async (body) =>
+      SIZES_ANSWER.encode(await this.#local.sharesOf(SIZES_QUESTION.decode(body).names)),
     partitions: async () => LARGE_PARTITIONS.encode(await ownLargePartitions(this.#node)),
   };
   readonly #node: LocalNode;
@@ -153,37 +147,36 @@ export class BucketSizes implements Mechanism {
     }
   }
 
-  async #ask(
-    node: NodeId,
-    names: readonly string[],
-  ): Promise<readonly ReportedShare[] | undefined> {
+  async #ask(node: NodeId, names: readonly string[]): Promise<readonly Share[] | undefined> {
     const { cluster, view, id } = this.#node;
     if (!view.isServing(node)) return undefined;
     if (node === id) return this.#local.sharesOf(names);
     if (!canReach(this.#node, node)) return undefined;
-    const wantsAges = has(cluster.versions.of(node), "datedSizes");
-    const question = { topic: "sizes", body: SIZES_QUESTION.encode({ names, wantsAges }) } as const;
-    const answer = wantsAges ? DATED_SIZES_ANSWER : SIZES_ANSWER;
-    return hear(cluster.relay, node, question, answer, ANSWER_TIMEOUT_MS, "client");
+    const body = SIZES_QUESTION.encode({ names, wantsAges: true });
+    return hear(
+      cluster.relay,
+      node,
+      { topic: "sizes", body },
+      SIZES_ANSWER,
+      ANSWER_TIMEOUT_MS,
+      "client",
+    );
   }
 }
 
-function byBucket(shares: readonly ReportedShare[], nowMs: number): Map<string, HeardShare> {
+function byBucket(shares: readonly Share[], nowMs: number): Map<string, HeardShare> {
   return new Map(
-    shares.map(({ ageMs, ...share }) => [
-      share.bucket,
-      { ...share, countedAtMs: ageMs === undefined ? undefined : nowMs - ageMs },
-    ]),
+    shares.map(({ ageMs, ...share }) => [share.bucket, { ...share, countedAtMs: nowMs - ageMs }]),
   );
 }
 
-/** Unknown without a count, and if any count has no date. */
 function oldestCountOf(shares: readonly HeardShare[]): number | undefined {
-  const times = shares.flatMap(({ countedAtMs }) => countedAtMs ?? []);
-  return times.length > 0 && times.length === shares.length ? Math.min(...times) : undefined;
+  return shares.length === 0
+    ? undefined
+    : Math.min(...shares.map(({ countedAtMs }) => countedAtMs));
 }
 
-function sizeOf(shares: readonly Share[], partitionCount: number): BucketSize {
+function sizeOf(shares: readonly HeardShare[], partitionCount: number): BucketSize {
   const sum = (of: "keys" | "bytes" | "partitions"): number =>
     shares.reduce((total, share) => total + share[of], 0);
   const scale = sum("partitions") === 0 ? 1 : partitionCount / sum("partitions");

@@ -12,7 +12,7 @@ import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { Caches } from "../../keys/cache/caches.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { type DatedShare, SIZED_BUCKETS_MAX, type Share, failedShare } from "./size-messages.ts";
+import { SIZED_BUCKETS_MAX, type Amounts, type Share, failedShare } from "./size-messages.ts";
 import { SizeSample } from "./size-sample.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 import { isGroupedName } from "../../../base/bucket-name.ts";
@@ -33,7 +33,7 @@ const SLEEP_MS_MAX = 20;
 
 interface Count {
   /** `undefined` if the count has failed. */
-  readonly share: Share | undefined;
+  readonly share: Amounts | undefined;
   readonly startMs: number;
   readonly endMs: number;
   /** The time between these, without the sleeps. */
@@ -65,7 +65,7 @@ export class LocalSizes {
   }
 
   /** A node that does not serve may lack keys, so it reports nothing. */
-  async sharesOf(names: readonly string[]): Promise<readonly DatedShare[]> {
+  async sharesOf(names: readonly string[]): Promise<readonly Share[]> {
     const { clock, view, id } = this.#node;
     if (!view.isServing(id)) return [];
     const late = Promise.withResolvers<void>();
@@ -143,7 +143,7 @@ export class LocalSizes {
     return count !== undefined && count.share === undefined;
   }
 
-  #known(names: readonly string[]): DatedShare[] {
+  #known(names: readonly string[]): Share[] {
     const nowMs = this.#node.clock.monoMs();
     return names.flatMap((name) => {
       const count = this.#counts.get(name);
@@ -186,7 +186,7 @@ export class LocalSizes {
     const { clock, store, logger, buckets } = this.#node;
     const startMs = clock.monoMs();
     [this.#turnStartMs, this.#sleptMs] = [startMs, 0];
-    let share: Share | undefined;
+    let share: Amounts | undefined;
     let pauseMs = 0;
     try {
       await this.#pause();
@@ -204,7 +204,7 @@ export class LocalSizes {
     this.#counts.set(name, { share, startMs, endMs, tookMs, pauseMs });
   }
 
-  async #measure(bucket: Bucket): Promise<Share> {
+  async #measure(bucket: Bucket): Promise<Amounts> {
     const node = this.#node;
     const { name, prefix, kind } = bucket;
     if (!kind.isDurable) {

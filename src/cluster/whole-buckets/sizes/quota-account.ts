@@ -55,7 +55,7 @@ export class QuotaAccount {
   }
 }
 
-/** When the oldest count of the estimate began. Older nodes do not tell, and theirs is taken to have the usual age. */
+/** When the oldest count of the estimate began. An estimate without a count is taken to have the usual age. */
 function startOf({ size, countedAtMs, atMs }: Estimate): number {
   if (size === undefined || size.counting === true) return -Infinity;
   return countedAtMs ?? atMs - 2 * SIZE_AGE_MS;

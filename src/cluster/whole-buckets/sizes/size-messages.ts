@@ -1,9 +1,8 @@
 /** The messages with which a node asks another for the sizes of its replicas. */
-import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import {
-  type Field,
   type Message,
   type ValueOf,
+  flag,
   list,
   message,
   struct,
@@ -17,19 +16,20 @@ import { NAME_BYTES_MAX } from "../../local/buckets/bucket-entry.ts";
 export const SIZED_BUCKETS_MAX = 32_768;
 
 const bucket = text(NAME_BYTES_MAX);
-/** `partitions`: the number of partitions whose replicas hold these keys; 0 if shares are added. */
-const amounts = { bucket, keys: varint, bytes: varint, partitions: varint };
-const share = struct(amounts);
+const share = struct({
+  bucket,
+  keys: varint,
+  bytes: varint,
+  /** The number of partitions whose replicas hold these keys; 0 if shares are added. */
+  partitions: varint,
+  /** The time since the count began. */
+  ageMs: whole,
+});
 export type Share = ValueOf<typeof share>;
-/** `ageMs`: the time since the count began. */
-const datedShare = struct({ ...amounts, ageMs: whole });
-export type DatedShare = ValueOf<typeof datedShare>;
+export type Amounts = Omit<Share, "ageMs">;
 
-/**
- * Reports that the count of the question's name at `index` has failed. The share has no bucket, so a node before 0.9.0
- * ignores it.
- */
-export function failedShare(index: number): DatedShare {
+/** Reports that the count of the question's name at `index` has failed. */
+export function failedShare(index: number): Share {
   return { bucket: "", keys: index, bytes: 0, partitions: 0, ageMs: 0 };
 }
 
@@ -38,24 +38,8 @@ export function failedNames(names: readonly string[], shares: readonly Share[]):
   return new Set(shares.flatMap(({ bucket, keys }) => (bucket === "" ? (names[keys] ?? []) : [])));
 }
 
-/** A last byte of 1, or no byte, as in the messages of protocol versions before 13. */
-const trailingFlag: Field<boolean> = {
-  bytesMin: 0,
-  write: (writer, isSet) => {
-    if (isSet) writer.u8(1);
-  },
-  read: (reader) => {
-    if (reader.remaining === 0) return false;
-    if (reader.u8() === 1) return true;
-    throw new DecodeError("Cannot read the request for sizes: its last byte is not 1");
-  },
-};
-
-/** `wantsAges` asks for a `DATED_SIZES_ANSWER`, and needs the capability `datedSizes`. */
-const question = struct({ names: list(bucket, SIZED_BUCKETS_MAX), wantsAges: trailingFlag });
+/** `wantsAges` is always set. */
+const question = struct({ names: list(bucket, SIZED_BUCKETS_MAX), wantsAges: flag });
 export const SIZES_QUESTION: Message<ValueOf<typeof question>> = message(question);
 /** A bucket that the node has not counted yet is left out. */
 export const SIZES_ANSWER: Message<readonly Share[]> = message(list(share, SIZED_BUCKETS_MAX));
-export const DATED_SIZES_ANSWER: Message<readonly DatedShare[]> = message(
-  list(datedShare, SIZED_BUCKETS_MAX),
-);

@@ -30,7 +30,7 @@ export type FeedPosition = ValueOf<typeof position>;
 
 /**
  * The position of a watcher that knows only a time. No process has generation 0, so `sequence` is free to carry
- * `openedMs`. Nodes before protocol 8 send 0 there, and ignore it.
+ * `openedMs`.
  *
  * @param openedMs the watcher has received nothing before this time; 0 if it resumes an earlier watch
  */

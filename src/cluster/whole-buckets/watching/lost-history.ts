@@ -16,7 +16,6 @@ import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { lacks } from "../../peers/capabilities.ts";
 import { hear, survey } from "../../peers/topics.ts";
 import { type FeedPosition, exposedSinceMs } from "./changes-message.ts";
 import { HOURS, type SequenceClock } from "./sequence-clock.ts";
@@ -124,11 +123,8 @@ export class LostHistory {
       );
   }
 
-  /** An older version keeps no record of its losses. */
-  async #ask(other: NodeId, sinceMs: number): Promise<boolean | undefined> {
+  #ask(other: NodeId, sinceMs: number): Promise<boolean | undefined> {
     const { peers, config } = this.#node;
-    const { versions } = this.#node.cluster;
-    if (lacks(versions.of(other), "lossReports")) return false;
     const question = { topic: "losses", body: LOSSES_QUESTION.encode(sinceMs) } as const;
     return hear(peers, other, question, LOSSES_ANSWER, config.replicaTimeoutMs / 2, "client");
   }

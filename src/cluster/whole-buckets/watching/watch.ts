@@ -56,7 +56,7 @@ export class Watch implements WatchEvents {
   }
 
   /**
-   * Resolves when every node has responded or is known to be down. Throws `not-implemented` and `too-old`.
+   * Resolves when every node has responded or is known to be down. Throws `too-old`.
    *
    * @returns false if the feed has closed meanwhile
    */

@@ -149,7 +149,7 @@ export class WatchedNodes {
   }
 
   /**
-   * Returns `undefined` if the node does not respond now. Throws `not-implemented` and `too-old`.
+   * Returns `undefined` if the node does not respond now. Throws `too-old`.
    *
    * @param keyPrefix in hex
    */
@@ -172,7 +172,7 @@ export class WatchedNodes {
   }
 
   async #ask(node: NodeId, question: ChangesQuestion): Promise<Changes | undefined> {
-    const { id, cluster, config, view } = this.node;
+    const { id, cluster, config } = this.node;
     try {
       if (node === id) return await this.#feed.answer(question);
       if (!canReach(this.node, node)) return undefined;
@@ -182,12 +182,6 @@ export class WatchedNodes {
         await ask(cluster.relay, node, { topic: "changes", body }, timeoutMs, "client"),
       );
     } catch (thrown) {
-      if (thrown instanceof HutchError && thrown.code === "not-implemented")
-        throw new HutchError(
-          "not-implemented",
-          `Cannot watch yet: node "${view.nameOf(node)}" runs a version without watches; ` +
-            "upgrade it first",
-        );
       if (thrown instanceof HutchError && thrown.code === "too-old") throw thrown;
       if (thrown instanceof PeerError || thrown instanceof HutchError) return undefined;
       throw thrown;

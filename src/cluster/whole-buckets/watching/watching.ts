@@ -51,7 +51,7 @@ export class Watching {
     return this.#nodes.markerOfNow.toString();
   }
 
-  /** Throws `bad-request`, `too-old`, and `not-implemented` while a node runs an older version. */
+  /** Throws `bad-request` and `too-old`. */
   async open(bucket: Bucket, request: WatchRequest): Promise<WatchEvents> {
     const { since } = request;
     const marker = since === "" || since === "0" ? undefined : this.#markerOf(since);
