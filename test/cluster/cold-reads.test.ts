@@ -1,6 +1,5 @@
 import { expect, spyOn, test } from "bun:test";
 import { utf8Text } from "../../src/base/bytes.ts";
-import { ANNOUNCED } from "../../src/cluster/local/node/announced-versions.ts";
 import { LIVES } from "../../src/cluster/membership/member-lives.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { Table } from "../../src/storage/table/table.ts";
@@ -17,7 +16,7 @@ test("a node that meets a new member looks up no entry about it, which would blo
   cluster.add();
   cluster.quiesce();
   expect(cluster.clusterOf(0).view.planned.size).toBe(2);
-  expect(lookups.mock.calls.filter(([key]) => LIVES.has(key) || ANNOUNCED.has(key))).toEqual([]);
+  expect(lookups.mock.calls.filter(([key]) => LIVES.has(key))).toEqual([]);
 });
 
 test.each([1, freshSeed()])(

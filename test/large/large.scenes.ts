@@ -21,7 +21,7 @@ import { recordsAt } from "../../src/simulator/contents.ts";
 import { type DrawOptions, drawPlan } from "../../src/simulator/draw-plan.ts";
 import { Nemesis } from "../../src/simulator/nemesis.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
-import { announceRelease } from "../support/announce-release.ts";
+import { withoutHorizon } from "../support/without-horizon.ts";
 import type { Scenes } from "../planted/scenes.ts";
 
 const BUCKET = "films";
@@ -389,10 +389,10 @@ export const LONG_UPLOADS: Readonly<Record<string, () => void>> = {
   "a restore fails if its node was suspended for gc-delay between two siblings": suspendedRestore,
 };
 
-/** The node that sweeps keeps an early version of a ticket. A member runs a release, so no round repairs that. */
+/** The node that sweeps keeps an early version of a ticket. No round of the horizon repairs that. */
 export function staleTicket(seed: number | string): string {
   const cluster = withBucket(`stale/${seed}`, { repairIntervalMs: "1h" });
-  announceRelease(cluster, 0);
+  withoutHorizon(cluster);
   let makeStale = async (): Promise<void> => {};
   uploadHalves(cluster, "a".repeat(16 * CHUNK_BYTES), async () => {
     await cluster.sleep(100);
@@ -516,9 +516,9 @@ export function lastChunks(seed: number | string): string {
 /**
  * One node alone has the keys, and is cut off for longer than `gc-delay`. The others know of no version that needs the chunks, and have to keep them all the same.
  */
-export function onlyCopyOfKeys(seed: number | string, isRelease = false): string {
+export function onlyCopyOfKeys(seed: number | string, hasHorizon = true): string {
   const cluster = withBucket(`only/${seed}`);
-  if (isRelease) announceRelease(cluster, 0);
+  if (!hasHorizon) withoutHorizon(cluster);
   const { names, world } = cluster;
   const { clients } = cluster.clusterOf(0);
   const all = Array.from({ length: 60 }, (_, i) => `film${i}`);
@@ -548,9 +548,9 @@ export function onlyCopyOfKeys(seed: number | string, isRelease = false): string
   return lost.length === 0 ? "" : `${lost.join()} cannot be read any more`;
 }
 
-/** That node runs a release, so no horizon protects the chunks. */
+/** No horizon protects the chunks. */
 function onlyCopyOnRelease(seed: number | string): string {
-  return onlyCopyOfKeys(seed, true);
+  return onlyCopyOfKeys(seed, false);
 }
 
 /** Of the youngest upload: the node that looks after its ticket. */

@@ -28,16 +28,6 @@ export const BLOB_BUGS: readonly PlantedBug[] = [
     "true",
   ),
   bug(
-    "blobs-beside-older-member",
-    "Blobs begin before all members are upgraded.",
-    "blobsWaitForAnOlderMember",
-    {
-      file: "cluster/local/node/local-node.ts",
-      find: 'allHave("blobs")',
-      replace: "allSpeak(1)",
-    },
-  ),
-  bug(
     "blobs-with-table-version-1",
     "Table version 1 does not keep the format.",
     "tableVersion1KeepsItsFormat",

@@ -100,8 +100,8 @@ export const CLAIM_BUGS: readonly PlantedBug[] = [
     "claim-awaits-far-node",
     "Every PATCH waits for a node that stands aside.",
     LOOKUP,
-    "return keepsClaims(node) &&",
-    "return false &&",
+    "if (this.#node.cluster.aside.has(node))",
+    "if (false)",
   ),
   foundIn("a member that was removed holds up no retry")(
     "removed-claimant-awaited",
@@ -144,27 +144,6 @@ export const CLAIM_BUGS: readonly PlantedBug[] = [
     LOOKUP,
     "claim === undefined ? [set.owners] : set.ownerSets",
     "[set.owners]",
-  ),
-  foundIn("an older node is asked by a read, also while it stands aside")(
-    "older-node-spared",
-    "A retry skips an older node, which claims nothing.",
-    LOOKUP,
-    'has(cluster.versions.of(one), "claims");',
-    "true;",
-  ),
-  foundIn("beside an older replica, a retry asks a node that stands aside")(
-    "older-replica-keeps-claims",
-    "A retry skips the first coordinator, whose majority was an older node.",
-    LOOKUP,
-    " && this.ownerSets.every((owners) => owners.every(keepsClaims))",
-    "",
-  ),
-  foundIn("an older node is asked by a read, also while it stands aside")(
-    "claim-to-older-node",
-    "An older node gets a request that it does not know.",
-    LOOKUP,
-    " || isOlder",
-    "",
   ),
   foundIn("a stored write leaves no claim, and a refused one does")(
     "claims-outlive-write",

@@ -101,12 +101,6 @@ export const CLOCKS: readonly PlantedBug[] = [
     ]),
     scenario: "a recovery point has begun with a clock that was ahead",
   },
-  bug(
-    "command-dated-before-older-deletion",
-    "A command is dated back before the start of a deletion that an older node runs.",
-    [CHECK, "replica.datingFloorHlc = hlc;", "void hlc;"],
-    "health rules",
-  ),
   bug("delay-taken-for-skew", "A reading of a clock counts as exact, however long it took.", [
     MESSAGES,
     "errorMs: roundTripMs / 2",

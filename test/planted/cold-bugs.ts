@@ -74,14 +74,4 @@ export const COLD: readonly PlantedBug[] = [
       "this.seen.get(node) ?? (this.node.store.get(LIVES.key(node)), NONE)",
     ],
   ),
-  bugOfTest(
-    "version-read-on-first-use",
-    "The version of a new member is looked up on the disk without a wait.",
-    ["cluster/cold-reads.test.ts", "a node that meets a new member looks up no entry"],
-    [
-      "cluster/local/node/announced-versions",
-      "const before = this.#entries.get(id);",
-      "const before = this.#entries.get(id) ?? void this.#parts.store.get(ANNOUNCED.key(id));",
-    ],
-  ),
 ];

@@ -7,12 +7,6 @@ const LINK = "cluster/peers/peer-link";
 
 export const COMPRESSED_RECORD_BUGS: readonly PlantedBug[] = [
   bugOfTest(
-    "compressed-for-older-peer",
-    "A link compresses records for a peer that cannot read them.",
-    [TESTS, "gets plain records"],
-    [LINK, ' && has(version, "compressedRecords")', ""],
-  ),
-  bugOfTest(
     "compressed-without-bound",
     "A link counts only the compressed size of its records.",
     [TESTS, "a link compresses once it is open"],

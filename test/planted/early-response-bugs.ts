@@ -53,7 +53,7 @@ export const EARLY_RESPONSE_BUGS: readonly PlantedBug[] = [
   bug(
     "syncing-forwarder-counts",
     "A syncing forwarder proves an absence.",
-    counting(" || !view.isServing(node.id)", ""),
+    counting(" && view.isServing(id)", ""),
   ),
   bug(
     "lost-key-counts",
@@ -76,18 +76,13 @@ export const EARLY_RESPONSE_BUGS: readonly PlantedBug[] = [
   bug(
     "early-in-layout-change",
     "An early response leaves out the new layout.",
-    counting(" || view.isChanging", ""),
+    counting("!view.isChanging && view.isServing(id)", "view.isServing(id)"),
     counting("!view.isChanging && ", ""),
   ),
   bug(
     "early-beside-fallback",
     "An early response hides a fallback node.",
     editOf("replicated/coordinate-put")(" || hasHints", ""),
-  ),
-  bug(
-    "forwarder-at-older-node",
-    "An older coordinator gets a message that it cannot read.",
-    counting('"forwardingReplicas"', '"groups"'),
   ),
   bug(
     "refusal-counts-as-stored",

@@ -81,8 +81,8 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/membership/node-membership.ts",
-        find: "if (!(await peers.callBack(member, CALL_BACK_MS))) return false;",
-        replace: "",
+        find: "return peers.callBack(member, CALL_BACK_MS);",
+        replace: "return true;",
       },
     ],
   },

@@ -107,13 +107,6 @@ export const HANDOVER_GAP_BUGS: readonly PlantedBug[] = [
     "lower = undefined;",
   ),
   bug(
-    "attempts-to-older-node",
-    "An older node gets a message that ends its link.",
-    ATTEMPTS,
-    'lacks(cluster.versions.of(target), "movedAttempts")',
-    "false",
-  ),
-  bug(
     "changed-hint-not-awaited",
     "A restarted node serves without the latest write in a kept hint.",
     SENDER,

@@ -112,32 +112,6 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     ],
   },
   {
-    name: "horizon-awaited-beside-release",
-    what: "Collection waits for the horizon although a member runs a release, which never advances it.",
-    foundBy: "horizon waiters",
-    edits: [{ file: HORIZON, find: " && !this.hasOlderMember", replace: "" }],
-  },
-  {
-    name: "current-member-counts-as-release",
-    what: "The horizon is not awaited although every member takes part in its rounds.",
-    foundBy: "horizon waiters",
-    edits: [
-      {
-        file: KEEPER,
-        find: 'lacks(versions.of(id), "horizon")',
-        replace: "versions.of(id) !== undefined",
-      },
-    ],
-  },
-  {
-    name: "upgrade-unnoticed",
-    what: "The rounds do not resume after the last member of a release is upgraded.",
-    foundBy: "horizon waiters",
-    edits: [
-      { file: KEEPER, find: "horizon.hasOlderMember = ", replace: "horizon.hasOlderMember ||= " },
-    ],
-  },
-  {
     name: "floor-passes-horizon",
     what: "A floor that is assumed or learned is capped by gc-delay alone.",
     foundBy: "horizon waiters",

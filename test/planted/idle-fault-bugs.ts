@@ -86,13 +86,6 @@ export const IDLE_FAULT_BUGS: readonly PlantedBug[] = [
     "PINGS_IGNORED_MS = 0",
   ),
   bug(
-    "older-node-asked-for-ping",
-    "A node that cannot judge its network is asked about it.",
-    ASKER,
-    'if (has(cluster.versions.of(peer), "networkLeases"))',
-    "",
-  ),
-  bug(
     "healed-node-not-echoed",
     "A node takes the loss of its only echoed neighbour for its own.",
     NETWORK,

@@ -31,8 +31,8 @@ export const LINKS: readonly PlantedBug[] = [
       },
       {
         file: "cluster/keys/replicated/import-state.ts",
-        find: "= isVerified && knowLinks(",
-        replace: "= !isVerified && knowLinks(",
+        find: "kind = isVerified ?",
+        replace: "kind = !isVerified ?",
       },
     ],
   },

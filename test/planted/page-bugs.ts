@@ -66,8 +66,8 @@ export const PAGE_BUGS: readonly PlantedBug[] = [
     "scan-resumed-by-other-reader",
     "A scan reads a snapshot from before its start.",
     "cluster/whole-buckets/listing/scan-answer.ts",
-    "? message.reader :",
-    '? "any" :',
+    "const { reader } = message;",
+    'const reader = "any";',
   ),
   bug(
     "scan-ignores-digests",

@@ -14,17 +14,10 @@ export const RELAY_BUGS: readonly PlantedBug[] = [
     "it.",
   ),
   bug(
-    "older-node-relays",
-    "An older node gets an envelope that it cannot read.",
-    RELAY,
-    'has(versions.of(node), "relays")',
-    "true",
-  ),
-  bug(
     "lossy-node-relays",
     "A request takes its way through a lossy node.",
     RELAY,
-    " || aside.isLossy(node)",
+    " && !aside.isLossy(node)",
     "",
   ),
   bug(

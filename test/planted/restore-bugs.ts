@@ -81,17 +81,12 @@ export const RESTORES: readonly PlantedBug[] = [
   }),
   ofExpiry("scan-trims-by-own-clock", "A replica whose clock is ahead hides a live value.", {
     file: "cluster/whole-buckets/listing/scan-answer.ts",
-    find: "trimmed(stored, message.expiredByMs)",
+    find: "trimmed(stored, this.#message.expiredByMs)",
     replace: "trimmed(stored, this.#clock.wallMs())",
   }),
   ofExpiry("early-tombstone-imported", "The export of a wrong clock destroys a live value.", {
     file: "cluster/whole-buckets/imports/unsafe-tombstones.ts",
     find: "expiresAtMs <= node.nowMs()",
-    replace: "true",
-  }),
-  ofExpiry("older-member-gets-trimmed-dot", "An import gives one dot two payloads too early.", {
-    file: "cluster/whole-buckets/imports/unsafe-tombstones.ts",
-    find: 'node.cluster.versions.allHave("trimming")',
     replace: "true",
   }),
   bug(

@@ -94,11 +94,6 @@ export const SCAN_BUGS: readonly PlantedBug[] = [
       replace: "lower.slice(0, Math.max(1, slash))",
     },
   ),
-  ofScenes("group-beside-older-node", "A grouped bucket is used before all members know it.", {
-    file: "cluster/local/node/local-buckets.ts",
-    find: "if (bucket.hasGroups)",
-    replace: "if (false)",
-  }),
   ofScenes("group-in-old-format", "A store with a grouped key keeps its format.", {
     file: "cluster/local/buckets/grouped-format.ts",
     find: "store.format < GROUPED_FORMAT",

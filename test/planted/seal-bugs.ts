@@ -22,10 +22,4 @@ export const SEAL_BUGS: readonly PlantedBug[] = [
     [`${LINK}.test.ts`, "a marker counts only if"],
     [LINK, " && !this.#sendsSealed", ""],
   ),
-  bugOfTest(
-    "exporter-to-older-node",
-    "An older node is sent a control message.",
-    [REAL_TLS, "beside an older protocol"],
-    ["cluster/peers/sealed/sealed-transport", " && announcesBinding(answering.hello)", ""],
-  ),
 ];

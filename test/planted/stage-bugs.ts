@@ -289,19 +289,6 @@ export const STAGES: readonly PlantedBug[] = [
     ],
   },
   {
-    name: "short-reply-to-older-node",
-    what: "A node of an older protocol version is sent the short reply.",
-    foundBy: "shared turns",
-    scenario: "fullReplyToOlderProtocol",
-    edits: [
-      {
-        file: "cluster/keys/request/forwarded-reply.ts",
-        find: ' || lacks(version, "shortReplies")',
-        replace: "",
-      },
-    ],
-  },
-  {
     name: "key-twice-in-shared-batch",
     what: "A key is read again while its last change is still in the open batch.",
     foundBy: "shared turns",

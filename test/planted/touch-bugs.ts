@@ -91,12 +91,12 @@ export const TOUCH: readonly PlantedBug[] = [
   }),
   bug(
     "touch-beside-an-older-cluster",
-    "A touch is taken although a linked cluster would ignore it.",
+    "A link comes up although the other cluster would ignore a touch.",
     "waitsForALinkedCluster",
     {
-      file: "cluster/links/links.ts",
-      find: "far.mergesTouches === true",
-      replace: "true",
+      file: "cluster/links/far-cluster.ts",
+      find: "if (!this.#mergesTouches)",
+      replace: "if (false)",
     },
   ),
   bug(
@@ -105,8 +105,8 @@ export const TOUCH: readonly PlantedBug[] = [
     "holdsBesideADistantUpdate",
     {
       file: "cluster/keys/replicated/touch-state.ts",
-      find: "first === node.id ||",
-      replace: "true ||",
+      find: "if (first === node.id)",
+      replace: "if (true)",
     },
   ),
   slowReadBug(

@@ -67,12 +67,6 @@ export const TRIMMING: readonly PlantedBug[] = [
     },
   ),
   bug(
-    "trimmed-beside-a-release",
-    "A value is trimmed while a member cannot merge its tombstone.",
-    "besideAnOlderMember",
-    { file: SWEEP, find: 'versions.allHave("trimming")', replace: "true" },
-  ),
-  bug(
     "linked-value-trimmed",
     "A value is trimmed although a linked cluster may not merge its tombstone.",
     "inALinkedBucket",
@@ -115,12 +109,6 @@ export const TRIMMING: readonly PlantedBug[] = [
       find: "for (const { internalKey } of merges) this.#keep(backlog, internalKey);",
       replace: "",
     },
-  ),
-  together(
-    "trimmed-page-for-a-release",
-    "A member that knows no pages is sent one.",
-    "besideAMemberWithoutPages",
-    { file: SENDER, find: 'lacks(cluster.versions.of(replica), "keyPages")', replace: "false" },
   ),
   together(
     "trimmed-by-a-confirmed-clock",

@@ -4,7 +4,6 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import * as tls from "node:tls";
 import { exporterOf } from "../../src/bun/transport/peer-tls.ts";
-import { CAPABILITIES } from "../../src/cluster/peers/capabilities.ts";
 import { EchoNode, ROUND_TRIPS, SECRET } from "../support/sealed-tls.ts";
 import { testTls } from "../support/test-certificates.ts";
 import { bunPeers } from "./bun-peers.ts";
@@ -23,12 +22,6 @@ test("over direct TLS, only the value before the first round trip is sealed", as
 test("without TLS, all values are sealed", async () => {
   const [a, b] = [new EchoNode(await plain.bind()), new EchoNode(await plain.bind())];
   expect(await a.call(b)).toEqual(ALL_SEALED);
-});
-
-test("beside an older protocol, all values are sealed", async () => {
-  const older = { min: 1, max: CAPABILITIES.channelBinding.version - 1 };
-  const [a, b] = [new EchoNode(await secure.bind()), new EchoNode(await secure.bind(), older)];
-  expect([await a.call(b), await b.call(a)]).toEqual([ALL_SEALED, ALL_SEALED]);
 });
 
 for (const maxVersion of ["TLSv1.3", "TLSv1.2"] as const)

@@ -1,5 +1,10 @@
 /** `SCAN` through a load balancer that sends each page to the next of three nodes. */
-import { beforeAll, expect, spyOn, test } from "bun:test";
+import { beforeAll, expect, test } from "bun:test";
+import { utf8Text } from "../../src/base/bytes.ts";
+import {
+  CURSOR_ANSWER,
+  CURSOR_QUESTION,
+} from "../../src/cluster/whole-buckets/listing/shared-cursors.ts";
 import { ScriptedCluster } from "../support/scripted-cluster.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 
@@ -56,18 +61,11 @@ test.each([
   expect(listingsOf(() => scanAll(send, String))).toBeWithin(1, 3 * whole + 1);
 });
 
-test("beside an older member, nodes ask each other for the position alone", () => {
-  const spies = cluster.nodes.map(({ local }) =>
-    spyOn(local.cluster.versions, "allSpeak").mockImplementation((version) => version <= 13),
-  );
+test("a node of 0.11.0 may ask for the position alone", () => {
   const [cursor] = port(0, ["SCAN", 0, "COUNT", 270]) as Page;
-  cluster.sent.length = 0;
-  const found = scanAll(port, String, cursor);
-  for (const spy of spies) spy.mockRestore();
-  const formats = cluster.sent.flatMap(({ request }) =>
-    request.kind === "cursor" ? [request.body[0]] : [],
-  );
-  expect([found, formats]).toEqual([KEYS.slice(270), [1, 1]]);
+  const [asked, asking] = cluster.nodes;
+  const { body } = asking.ask({ kind: "cursor", body: CURSOR_QUESTION.encode(cursor) }, asked);
+  expect(utf8Text(CURSOR_ANSWER.decode(body))).toBe(KEYS[269]);
 });
 
 test("when the node of a cursor is silent, an exact cursor goes on and a rounded one is refused", () => {

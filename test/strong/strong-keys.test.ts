@@ -1,8 +1,6 @@
 /** What a strong bucket promises, in simulated clusters: through any node, while nodes die, and on a node alone. */
 import { describe, expect, test } from "bun:test";
-import { CAPABILITIES } from "../../src/cluster/peers/capabilities.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
-import { announceRelease } from "../support/announce-release.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
 import { STRONG_SCENARIOS, strongScenario } from "./rare-situations.scenes.ts";
@@ -102,14 +100,6 @@ describe("strong keys", () => {
     expect(put(2, "k", "3", { ...context, "If-Match": "*" }).status).toBe(412);
     send(0, "k", { method: "DELETE" });
     expect(put(2, "k", "3", context).status).toBe(412);
-  });
-
-  test("an absent key has no context while a replica runs a release that would refuse it", () => {
-    const { cluster, send } = strongCluster("older");
-    const upgrade = announceRelease(cluster, 2, CAPABILITIES.absentContexts.version - 1);
-    expect(send(0, "name").headers.has("x-causal-context")).toBe(false);
-    upgrade();
-    expect(send(0, "name").headers.has("x-causal-context")).toBe(true);
   });
 
   test("a repetition gets the first answer, also of a number that nobody else gets", () => {

@@ -32,14 +32,6 @@ test("a link compresses once it is open, and sends records beyond its bound plai
   for (const _ of [1, 2]) expect(await sentMiB(pair, PLAIN_BYTES_MAX / MIB + 2)).toBe(2);
 });
 
-test("a peer of 0.9.0 gets plain records", async () => {
-  const pair = new PeerPair();
-  for (const end of ["clientHello", "serverHello"])
-    pair[end] = { ...pair[end], versions: { min: 1, max: 14 } };
-  await pair.call();
-  expect(await sentMiB(pair, 2)).toBe(2);
-});
-
 test("sizes are checked before decompression, and only a missing record is filled in", () => {
   const bare = { ...mergeOf(0), record: EMPTY_BYTES };
   const readAll = (request, ...sizes: number[]) => {

@@ -44,7 +44,6 @@ export class ModelNode {
     Object.assign(this.manager.votes, {
       elect: async (wanted: Proposal) => cluster.elect(this, wanted),
       start: NOTHING,
-      forgetAbsences: NOTHING,
     });
     this.#events.layoutsLearned.on((state) => this.#learn(state));
     this.#events.gone.on(() => cluster.dismiss(machine));
@@ -102,13 +101,12 @@ export class ModelNode {
         apply: () => this.#save(),
         reportDamage: (thrown: unknown) => this.#cluster.expect(thrown),
       },
-      peers: { call: this.#call.bind(this), versionsOf: NOTHING },
+      peers: { call: this.#call.bind(this) },
       data: { state: { afterDamage: NOTHING, afterRestore: NOTHING } },
       work: { writes: { olderEnded: () => this.work(DISK_MS) } },
       buckets: { adoptCopies: (_: string, n: number, since: number) => this.#adopt({ n, since }) },
       cluster: {
         copies: { all, version: () => all().join(), isIncomplete: false },
-        versions: { allHave: () => true },
         owedPartitions: new Set(),
       },
     };

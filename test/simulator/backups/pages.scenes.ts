@@ -4,7 +4,6 @@ import { EMPTY_BYTES, utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { PAGE_QUESTION, PAGE_READ } from "../../../src/cluster/keys/replicated/page-answers.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import {
   type Fault,
   ScriptedCluster,
@@ -69,12 +68,6 @@ export const PAGE_SCENES: Record<
     );
     same(cluster.countSent("read") + cluster.countSent("merge"), 0);
     ok(cluster.countSent("page") < 300 && cluster.countSent("floors") < 20);
-  },
-  "an older replica gets no page"(cluster, a, b) {
-    announceRelease(cluster.sim, b.index);
-    same(load(a).counts.restored, 1);
-    same(deleteAll(a), ["done", 1, 0]);
-    same(cluster.countSent("page", b), 0);
   },
   "a stale replica does not decide a read"(cluster, a, b) {
     cluster.intercept = onMerges("lost", b);
@@ -187,7 +180,15 @@ export const PAGE_SCENES: Record<
         bytesMax: 1000,
       };
       const [{ key, record }] = a.ask(
-        { kind: "resume", reader, expiredByMs: 0, digested: EMPTY_BYTES, ...range, ...page },
+        {
+          kind: "range",
+          content: "records",
+          reader,
+          expiredByMs: 0,
+          digested: EMPTY_BYTES,
+          ...range,
+          ...page,
+        },
         b,
       ).entries;
       same(Buffer.from(key).toString(), keys[at]);

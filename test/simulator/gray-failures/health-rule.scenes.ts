@@ -1,11 +1,5 @@
 /** Single rules for sick nodes, which the traffic of `sick-node-phases.scenes.ts` does not tell apart. */
 import { deepStrictEqual as same, ok } from "node:assert";
-import {
-  ASIDE_ANSWER,
-  ASIDE_QUESTION,
-  LEASE_ANSWER,
-  LEASE_QUESTION,
-} from "../../../src/cluster/membership/aside-messages.ts";
 import { OwnLease } from "../../../src/cluster/membership/own-lease.ts";
 import { OwnLoss } from "../../../src/cluster/membership/own-loss.ts";
 import { OwnNetwork } from "../../../src/cluster/membership/own-network.ts";
@@ -17,10 +11,8 @@ import {
   NO_DELAY,
   bestOf,
 } from "../../../src/cluster/peers/health/link-delay.ts";
-import { commonTimestamp } from "../../../src/cluster/local/clocks/common-timestamp.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import { ScriptedCluster } from "../../support/scripted-cluster.ts";
-import { breakLink, holdLease } from "../../support/scripted-health.ts";
+import { holdLease } from "../../support/scripted-health.ts";
 import type { Scenes } from "../../planted/scenes.ts";
 
 const INCR = ["/redis/demo", { method: "POST", body: `["INCR","k"]` }];
@@ -132,36 +124,6 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     holdLease(lossy, lossy, "lossy");
     same(put(), 503);
   },
-  "an older node is told never to skip this one in a lookup, and its revocation is confirmed"() {
-    const cluster = ScriptedCluster.ordinary(2);
-    const [slow, older] = cluster.nodes;
-    holdLease(slow, slow, "slow");
-    const { aside, lease } = slow.parts.membership.slowNodes.topics;
-    const answers = [
-      ASIDE_ANSWER.decode(cluster.run(aside(ASIDE_QUESTION.encode({ delayMs: 0 }), older.id))),
-      LEASE_ANSWER.decode(cluster.run(lease(LEASE_QUESTION.encode({ ownMs: 0 }), older.id))),
-    ];
-    for (const { leaseMs, hasDoubts } of answers) ok(leaseMs > 0 && hasDoubts);
-    same(slow.ask({ kind: "revoke", body: new Uint8Array(0) }, older).kind, "revoke");
-  },
-  "a suspected older node keeps its commands until it is down, even without a link to it"() {
-    const cluster = ScriptedCluster.ordinary(3);
-    const { sim } = cluster;
-    const [older, next] = cluster.walk("k");
-    const upgrade = announceRelease(sim, older.index, 11);
-    const incr = () => {
-      const { members } = next.local.view;
-      members.set(older.id, { ...members.get(older.id), liveness: "suspect" });
-      return sim.request(next.index, INCR[0], { ...INCR[1], headers: { "X-Timeout": "100ms" } });
-    };
-    breakLink(next, older);
-    same([incr().status, cluster.minted], [503, 0]);
-    next.local.peers.isConnectionRefused = (id) => id === older.id;
-    same(incr().status, 200);
-    breakLink(next, older);
-    upgrade();
-    same(incr().status, 200);
-  },
   "a node whose link stalls is asked again, without another late write"() {
     const cluster = ScriptedCluster.ordinary(3);
     const [asker, sick] = cluster.nodes;
@@ -236,17 +198,6 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
       sim.request(second.index, job.headers.get("Location")).text.includes('"state":"done"'),
     );
     same(count(), 3);
-  },
-
-  "no command is dated back before the start of an older node's deletion"() {
-    const cluster = ScriptedCluster.ordinary(3);
-    const [first, older] = cluster.walk("k");
-    announceRelease(cluster.sim, older.index, 11);
-    older.local.data.replica.clock.tick(older.local.nowMs() + 400);
-    const startHlc = cluster.run(commonTimestamp(older.local));
-    cluster.intercept = ({ request }) => (request.kind === "read" ? 30 : undefined);
-    same(cluster.sim.request(first.index, ...INCR).status, 200);
-    ok(first.get("k").siblings[0].hlc > startHlc);
   },
 };
 

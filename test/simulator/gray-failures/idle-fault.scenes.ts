@@ -1,7 +1,6 @@
 /** Gossip finds a dead node while no client calls, and has to find a lossy one and a broken pair too. */
 import { deepStrictEqual as same, ok } from "node:assert";
 import { checkNoFailures } from "../../../src/checkers/usual-service.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import { NEAR, SickCluster, disturb } from "../../support/sick-cluster.ts";
 import { NOTICE_MS } from "./sick-node.scenes.ts";
 import type { Scenes } from "../../planted/scenes.ts";
@@ -98,13 +97,6 @@ export const IDLE_FAULT_SCENES: Record<string, () => void> = {
       sim.restart(2);
     }
     same(asked.slice(0, 2), [[], []]);
-  },
-  "an older node is not asked for its lost pings"() {
-    const { cluster, sim, asked } = idleCluster();
-    announceRelease(sim, 2, 11);
-    cluster.local(0).events.pingLost.tell(cluster.local(2).id);
-    sim.world.run(2000);
-    same(asked[0], []);
   },
   "a loss that moves to another node is not blamed on the third"() {
     const { cluster, sim } = idleCluster();

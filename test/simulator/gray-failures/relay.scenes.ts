@@ -3,7 +3,6 @@ import { deepStrictEqual as same } from "node:assert";
 import { RETRIES_MAX } from "../../../src/causality/timeline.ts";
 import { checkNoFailures } from "../../../src/checkers/usual-service.ts";
 import { groupOf } from "../../../src/causality/timeline.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import { ScriptedCluster, type ScriptedNode } from "../../support/scripted-cluster.ts";
 import { breakLink, holdLease } from "../../support/scripted-health.ts";
 import { NETWORK_FAULTS, SickCluster } from "../../support/sick-cluster.ts";
@@ -30,7 +29,7 @@ function promisedLeader({ local, cluster }: ScriptedNode, n = 3) {
 }
 
 export const RELAY_SCENES: Record<string, () => void> = {
-  "calls at ALL and cache reads take a relay that is neither older nor lossy"() {
+  "calls at ALL and cache reads take a relay that is not lossy"() {
     const cluster = new ScriptedCluster(3);
     const [target, origin, third] = cluster.walk("k", "cache");
     const { relay } = origin.local.cluster;
@@ -42,9 +41,6 @@ export const RELAY_SCENES: Record<string, () => void> = {
     origin.put("k", "new", { level: "ALL", context });
     same(origin.values("k", { level: "ALL" }), ["new"]);
     same(origin.values("k", { bucket: "cache", level: "ONE" }), ["cached"]);
-    const upgrade = announceRelease(cluster.sim, third.index, 11);
-    same(relay.hasWayTo(target.id), false);
-    upgrade();
     holdLease(origin, third, "lossy");
     same(relay.hasWayTo(target.id), false);
   },

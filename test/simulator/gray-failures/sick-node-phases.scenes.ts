@@ -2,7 +2,6 @@
 import { deepStrictEqual as same, ok } from "node:assert";
 import { checkNoFailures, p99Of } from "../../../src/checkers/usual-service.ts";
 import { ASKED_MAX } from "../../../src/cluster/membership/slow-nodes.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import { NEAR, NETWORK_FAULTS, SickCluster, disturb } from "../../support/sick-cluster.ts";
 import { NOTICE_MS } from "./sick-node.scenes.ts";
 import type { Scenes } from "../../planted/scenes.ts";
@@ -157,7 +156,7 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
     };
     same([leasesAfterLateWrites(), leasesAfterLateWrites()], [ASKED_MAX, ASKED_MAX + 1]);
   },
-  "neither an idle cluster nor an older node gets a new kind of datagram"(seed) {
+  "an idle cluster sends no request for a lease"(seed) {
     const cluster = new SickCluster(seed);
     const { sim } = cluster;
     const received = [0, 0, 0];
@@ -169,13 +168,8 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
     cluster.sicken([2], "far");
     sim.world.run(20_000);
     same(received, [0, 0, 0]);
-    const upgrade = announceRelease(sim, 2, 11);
-    sim.clusterOf(2).membership.slowNodes.stop();
     cluster.callsPerSecond = 20;
-    expectServed(cluster, 5000);
-    same(received[2], 0);
-    upgrade();
-    cluster.run(3000);
+    cluster.run(8000);
     same(cluster.causeOf(2), "far");
   },
   "the coordinator of the only key in use stands aside too"(seed) {

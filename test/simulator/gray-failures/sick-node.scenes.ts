@@ -5,7 +5,6 @@ import { checkNoFailures, checkUsualSpeed } from "../../../src/checkers/usual-se
 import { SYNC_DELAY_MS } from "../../../src/simulator/disks.ts";
 import { drawPlan } from "../../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import {
   CALLS,
   GRAY_FAILURES,
@@ -105,7 +104,6 @@ export function runChangingFaults(seed: number): string {
   const { sim, prng } = cluster;
   cluster.keyCount = 4;
   cluster.callsPerSecond = 50;
-  if (prng.chance(0.3)) announceRelease(sim, prng.below(3), 11);
   changeFaults(sim, prng, (ms) => cluster.run(ms));
   const violations = cluster.end();
   sim.quiesce();

@@ -1,7 +1,6 @@
 /** Caches, watches, large values, CRDTs and deletion by prefix beside a member that is passed over and then returns. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { PROMISE } from "../../../src/cluster/membership/layout/layout-vote.ts";
 import { Marker } from "../../../src/cluster/whole-buckets/watching/marker.ts";
 import { emptyWrite } from "../../../src/quorum/operation.ts";
 import { levelConsistency } from "../../../src/quorum/parse-consistency.ts";
@@ -95,9 +94,6 @@ test("counters, large values, caches and a deletion by prefix are right after an
     const cached = each(cluster, at, "GET c/", "ONE");
     expect(cached.filter(({ status, text }) => status !== 404 && text !== "new")).toEqual([]);
   }
-  // An older release cannot read a vote that names absences.
-  for (const at of [NEAR, 3])
-    expect(cluster.clusterOf(at).local.store.get(PROMISE.start)).toBeUndefined();
 });
 
 const LINES = { headers: { Accept: "application/x-ndjson" } };

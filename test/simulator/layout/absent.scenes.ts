@@ -9,7 +9,7 @@ import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { drawPlan, possibleKind } from "../../../src/simulator/draw-plan.ts";
 import type { Change, Plan } from "../../../src/simulator/plan.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
-import { announceRelease } from "../../support/announce-release.ts";
+import { withoutHorizon } from "../../support/without-horizon.ts";
 import type { Scenes } from "../../planted/scenes.ts";
 
 const FLAGS = {
@@ -69,8 +69,8 @@ export function runAbsent(seed: number, words = 0): string {
 
 export function runAbsentScenarios(seed: number): string {
   try {
-    cutOffMember(seed, "current");
-    cutOffMember(seed, "release");
+    cutOffMember(seed, true);
+    cutOffMember(seed, false);
     staleCoordinator(seed);
     missingMajority(seed);
     onlyReplica(seed);
@@ -82,8 +82,8 @@ export function runAbsentScenarios(seed: number): string {
   }
 }
 
-/** A member is cut off, accepts writes, and misses a join and deletes. A release holds back no horizon. */
-function cutOffMember(seed: number, version: "current" | "release"): void {
+/** A member is cut off, accepts writes, and misses a join and deletes. */
+function cutOffMember(seed: number, hasHorizon: boolean): void {
   const cluster = formed(`cut off/${seed}`, 3);
   const [away, near] = [seed % 3, (seed + 1) % 3];
   for (const key of KEYS) expectStatus(write(cluster, near, `old-${key}`, "ALL"), 204, key);
@@ -91,7 +91,7 @@ function cutOffMember(seed: number, version: "current" | "release"): void {
   cluster.world.run(4000);
   for (const key of KEYS) expectStatus(write(cluster, away, `own-${key}`, "ONE"), 204, key);
   joinWithout(cluster, away);
-  if (version === "release") announceRelease(cluster, away);
+  if (!hasHorizon) withoutHorizon(cluster);
   const { passedOver } = cluster.json<{ passedOver?: string[] }>(near, "/v1/cluster/layout");
   if (passedOver?.join() !== NAMES[away]) throw new Error(`the layout reports ${passedOver}`);
   for (const key of KEYS) {

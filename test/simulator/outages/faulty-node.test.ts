@@ -4,7 +4,6 @@ import type { FindingsReport } from "../../../src/administration/findings.ts";
 import type { Heard } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import type { FirewallRule } from "../../../src/simulator/plan.ts";
-import { cut, formed, joinWithout } from "../layout/absent.scenes.ts";
 import {
   FaultyNodeRun,
   runFirewall,
@@ -95,27 +94,6 @@ test("a node that cannot be called is not ready, and every node's findings and r
   run.untilReady(2);
   expect(run.missingAt(2, missed)).toEqual([]);
   expect(run.end()).toBe("");
-});
-
-test("a member that was passed over and returns as an older release is not ready", () => {
-  const cluster = formed("older release", 3);
-  cut(cluster, [2]);
-  joinWithout(cluster, 2);
-  const { id } = cluster.clusterOf(2).local;
-  cluster.crash(2);
-  cluster.heal();
-  // A release of protocol version 5 cannot read a layout state with absences.
-  for (const index of [0, 1]) {
-    const { peers } = cluster.clusterOf(index).local;
-    const versionsOf = peers.versionsOf.bind(peers);
-    peers.versionsOf = (node) => versionsOf(node) && { min: 1, max: node === id ? 5 : 6 };
-  }
-  cluster.restart(2);
-  while (!cluster.isStarted(2)) cluster.world.run(0.05);
-  cluster.clusterOf(2).layouts.merge = () => Promise.resolve();
-  cluster.world.run(60_000);
-  expect(cluster.clusterOf(2).view.state.absences.size).toBe(0);
-  expect(cluster.request(2, "/readyz").status).toBe(503);
 });
 
 test.each([{ strong: false }, { strong: true }, { cache: {} }])(

@@ -4,13 +4,13 @@
  */
 import { Prng } from "../../../src/base/prng.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { announceRelease } from "../../support/announce-release.ts";
+import { withoutHorizon } from "../../support/without-horizon.ts";
 import type { Scenes } from "../../planted/scenes.ts";
 
 const NODES = 3;
 const ROUNDS = 5;
-/** In this round a member runs a release, so no horizon protects the replica that has missed the tombstones. */
-const MIXED_ROUND = 4;
+/** In this round no horizon protects the replica that has missed the tombstones. */
+const ROUND_WITHOUT_HORIZON = 4;
 const KEYS = 24;
 const GC_DELAY_MS = 7000;
 /** Deletions are due in it, and some more. */
@@ -45,7 +45,7 @@ class DeletionRun {
       const paths = Array.from({ length: KEYS }, (_, i) => `/v1/kv/b/${round}.${i}`);
       this.#sendAll(paths, "PUT", this.#cluster.present);
       const victim = this.#prng.below(NODES);
-      if (round === MIXED_ROUND) announceRelease(this.#cluster, victim);
+      if (round === ROUND_WITHOUT_HORIZON) withoutHorizon(this.#cluster);
       const deleted =
         round % 2 === 0 ? this.#isMissed(paths, victim) : this.#isFromBefore(paths, victim);
       if (deleted.length === 0) return "nothing could be deleted";

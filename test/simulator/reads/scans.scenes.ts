@@ -105,7 +105,11 @@ export const SCAN_SCENES: Record<string, (seed: number) => void> = {
       bytesMax: 1,
     };
     const scan = {
-      kind: "scan",
+      kind: "range",
+      content: "records",
+      expiredByMs: 0,
+      reader: "",
+      digested: new Uint8Array(0),
       bucket: "demo",
       partitions: Uint8Array.of(bits, bits >> 8),
       ...range,

@@ -3,7 +3,6 @@ import { expect, test } from "bun:test";
 import { STATES_MAX } from "../../../src/cluster/links/link-messages.ts";
 import { NODE_PARAMETERS } from "../../../src/cluster/local/node/node-parameters.ts";
 import { RECORDS_MAX, ROOTS_MAX } from "../../../src/cluster/repair/anti-entropy/exchange-codec.ts";
-import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { drawPlan } from "../../../src/simulator/draw-plan.ts";
 import {
   BOUND_NAMES,
@@ -37,7 +36,6 @@ test("the seeds draw every workload, change, fault, bound and placement, and a s
   expect(changing.some(({ nodesPerHost }) => nodesPerHost === 2)).toBe(true);
   expect(plans.some(({ distanceMs }) => distanceMs > 0)).toBe(true);
   expect(plans.some(({ olderNodes }) => olderNodes?.length > 0)).toBe(true);
-  expect(plans.map(({ olderProtocol }) => olderProtocol)).toContain(VERSIONS.max - 1);
   expect(plans.flatMap(namesOf).length / plans.length).toBeWithin(2, 3);
   for (const plan of plans.slice(0, 10)) expect(readPlan(writePlan(plan))).toEqual(plan);
 });

@@ -7,7 +7,7 @@ import { encodeState } from "../../../src/cluster/local/replica/join-states.ts";
 import { Sessions } from "../../../src/cluster/keys/request/sessions.ts";
 import { FACTS } from "../../../src/cluster/repair/tombstones/partition-facts.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
-import { announceRelease } from "../../support/announce-release.ts";
+import { withoutHorizon } from "../../support/without-horizon.ts";
 import { firstFailure } from "../../support/first-failure.ts";
 import { GC_DELAY_MS, HorizonRun, ROUNDS_MS } from "./horizon.scenes.ts";
 import type { Scenes } from "../../planted/scenes.ts";
@@ -47,21 +47,6 @@ function tombstoneWaitsForHint(seed: number): void {
   if (run.replicas.some((index) => run.recordAt(index).length === 0))
     throw new Error("the tombstone is collected while a hint holds the deleted value");
   deliverFrom(run, holder, target);
-}
-
-/** While a member runs a release, `gc-delay` alone decides. The rounds resume after its upgrade. */
-function releaseSuspendsHorizon(seed: number): void {
-  const run = new HorizonRun(seed, 4);
-  const [older, near] = [run.fallbacks[0]!, run.replicas[seed % 3]!];
-  const upgrade = announceRelease(run.cluster, older);
-  run.cluster.crash(older);
-  run.write(near, "DELETE", "ALL");
-  run.run(COLLECTED_MS);
-  if (run.recordAt(near).length > 0)
-    throw new Error("the tombstone waits for a horizon that a release cannot advance");
-  upgrade();
-  run.cluster.restart(older);
-  run.expectAdvance();
 }
 
 /** A floor that is too high is capped at the horizon, so a write that is still in a hint is not suspect. */
@@ -151,11 +136,11 @@ function sessionIgnoresAssumedFloor(seed: number): void {
   });
 }
 
-/** A session's key was collected beside a release. The session reads it before the first horizon after the upgrade. */
+/** A session's key was collected by one of the first releases. The session reads it before the first horizon after the upgrade. */
 function sessionOutlivesUpgrade(seed: number): void {
   const run = new HorizonRun(seed, 4);
   const [older, near] = [run.fallbacks[0]!, run.replicas[seed % 3]!];
-  const upgrade = announceRelease(run.cluster, older);
+  const upgrade = withoutHorizon(run.cluster);
   run.cluster.crash(older);
   const { token } = requestInSession(run, near, "PUT", "new");
   run.write(near, "DELETE", "ALL");
@@ -173,7 +158,6 @@ function sessionOutlivesUpgrade(seed: number): void {
 
 export const HORIZON_WAITER_SCENARIOS = [
   tombstoneWaitsForHint,
-  releaseSuspendsHorizon,
   floorStaysBehind,
   importNeedsReplicas,
   rejectedUpdateKeepsValue,

@@ -1,8 +1,8 @@
 /** Scenarios with touches, in each kind of bucket. The seed draws their nodes and delays. */
-import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
+import { spyOn } from "bun:test";
+import { MERGES_TOUCHES } from "../../../src/cluster/links/link-messages.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import { LinkedClusters, SHOP } from "../../support/linked-clusters.ts";
 import { SmallDisks } from "../../support/small-disks.ts";
 import {
@@ -283,12 +283,6 @@ function isRefusedByName(seed: number): void {
   run.request(0, "PUT", "large/k", { "X-TTL": "1h" }, "x".repeat(MIB + 1));
   expectRefusal("large/k", "large value");
   expectMissed(run.cluster, "large/k");
-  run.store("plain/old", "1h");
-  const upgrade = announceRelease(run.cluster, 2, CAPABILITIES.touches.version - 1);
-  expectRefusal("plain/k", "older version");
-  expectMissed(run.cluster, "plain/old");
-  upgrade();
-  expectStatus(run.touch(0, "plain/k", "1"), 404, "a touch after the upgrade");
 }
 
 /** A read with a touch returns the value with its true expiry, and is counted. A touch alone fails. */
@@ -368,17 +362,16 @@ function crossesALink(seed: number): void {
 
 function waitsForALinkedCluster(seed: number): void {
   const linked = new LinkedClusters(`touch/${seed}`);
-  const near = linked.sides[0]!;
-  const upgrade = announceRelease(linked.sides[1]!, 2, CAPABILITIES.touches.version - 1);
+  const [near, far] = linked.sides;
+  using older = spyOn(MERGES_TOUCHES, "decode").mockReturnValue(false);
+  const { text } = linked.patch(near, { links: [linked.linkTo(far)] });
+  linked.world.run(5000);
+  const told = text + near.request(0, "/v1/links").text;
+  check(told.includes("before 0.5.0"), `the link is not refused: ${told}`);
+  older.mockRestore();
   linked.link().put(near, "k", "v", { "X-TTL": "1h" });
-  linked.world.run(1000);
-  const touch = (): Answer =>
-    near.request(0, `/v1/touch/${SHOP}/k`, { method: "POST", headers: { "X-TTL": "9h" } });
-  expectStatus(touch(), 501, "a touch beside an older cluster");
-  expectMissed(near, `${SHOP}/k`);
-  upgrade();
-  linked.world.run(25_000);
-  expectStatus(touch(), 204, "a touch after the upgrade");
+  const touch = { method: "POST", headers: { "X-TTL": "9h" } };
+  expectStatus(near.request(0, `/v1/touch/${SHOP}/k`, touch), 204, "a touch after the upgrade");
 }
 
 export const TOUCH_SCENARIOS = [

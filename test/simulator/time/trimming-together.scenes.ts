@@ -1,8 +1,6 @@
 /** Scenarios in which the replicas of a value trim it at the same time, and in which no wrong clock makes them. */
-import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import { NOTICE_MS, OutageCluster } from "../../support/outage-cluster.ts";
 import { FLAGS, KINDS, LIVE, PAGE, TRIMMED_MS, check, copiesOf } from "./trimming.scenes.ts";
 
@@ -143,27 +141,8 @@ function afterALostPage(seed: number): void {
   check(copiesOf(cluster) === 0, "the replica that was cut off has kept a payload");
 }
 
-function besideAMemberWithoutPages(seed: number): void {
-  const run = start(seed);
-  const { cluster } = run;
-  putInEachKind(run, PAGE, "15");
-  cluster.world.run(12_000);
-  restartInOrder(cluster, [2]);
-  announceRelease(cluster, 2, CAPABILITIES.keyPages.version - 1);
-  cluster.world.run(TRIMMED_MS + 1000);
-  check(copiesOf(cluster) === KINDS.length, "the older member was sent a page");
-  const unsent = metricOf(cluster, 0, "trim_unsent") + metricOf(cluster, 1, "trim_unsent");
-  check(unsent >= KINDS.length, "the records that were not sent are not counted");
-  expectTrimmedTogether(cluster, 15_000);
-}
-
 /** The clocks are ahead for longer than a node distrusts a step. */
-function withClocksAhead(
-  seed: number,
-  wrong: number[],
-  isStopped: boolean,
-  release?: number,
-): void {
+function withClocksAhead(seed: number, wrong: number[], isStopped: boolean): void {
   const run = start(seed);
   const { cluster } = run;
   const step = (byMs: number) => (): void => {
@@ -174,7 +153,6 @@ function withClocksAhead(
   cluster.world.run(2000);
   if (isStopped) restartInOrder(cluster, wrong, step(STEP_MS));
   else step(STEP_MS)();
-  if (release !== undefined) announceRelease(cluster, 2, release);
   cluster.world.run(isStopped ? 20_000 : 70_000);
   check(copiesOf(cluster, LIVE) === 3 * KINDS.length, "a wrong clock destroyed a live value");
   check(copiesOf(cluster) < 3 * KINDS.length, "no node has trimmed anything");
@@ -193,15 +171,10 @@ export const TOGETHER_SCENARIOS = scenariosOf([
   afterAnOutage,
   afterAnOutageWithTooManyKeys,
   afterALostPage,
-  besideAMemberWithoutPages,
   ...Object.entries(WRONG).flatMap(([who, wrong]) => [
     [`${who} while running`, (seed: number) => withClocksAhead(seed, wrong, false)] as const,
     [`${who} while stopped`, (seed: number) => withClocksAhead(seed, wrong, true)] as const,
   ]),
-  [
-    "all clocks step beside an older member",
-    (seed) => withClocksAhead(seed, ALL, true, CAPABILITIES.keyPages.version - 1),
-  ],
 ]);
 
 export const NAMED_SCENES: Scenes = { "trimming together": TOGETHER_SCENARIOS };

@@ -1,9 +1,7 @@
 /** Scenarios in which expired values are trimmed. `gc-delay` is an hour, so no tombstone is collected in them. */
-import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
 import { EXPIRIES } from "../../../src/cluster/local/keyspace/expiry-index.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { contentsOf } from "../../../src/simulator/contents.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import { MIB, NOTICE_MS, OutageCluster } from "../../support/outage-cluster.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
@@ -148,16 +146,6 @@ function withAClockAhead(seed: number): void {
   check(cluster.request(0, "/v1/kv/plain/k").text === LIVE, "a wrong clock destroyed a live value");
 }
 
-function besideAnOlderMember(seed: number): void {
-  const run = start(seed);
-  const upgrade = announceRelease(run.cluster, 2, CAPABILITIES.trimming.version - 1);
-  putPage(run, 0, "plain/k");
-  run.cluster.world.run(TRIMMED_MS);
-  check(copiesOf(run.cluster) === 3, "a value was trimmed beside an older member");
-  upgrade();
-  expectConverged(run);
-}
-
 function inALinkedBucket(seed: number): void {
   const run = start(seed, 3, true);
   putPage(run, 0, `${run.available.at(-1)}/k`);
@@ -200,7 +188,6 @@ export const TRIMMING_SCENARIOS = [
   afterARestart,
   besideConcurrentWrites,
   withAClockAhead,
-  besideAnOlderMember,
   inALinkedBucket,
 ];
 

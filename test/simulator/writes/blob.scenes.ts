@@ -1,10 +1,7 @@
 /** Scenarios with large values in ordinary buckets. No tombstone is collected in them. */
 import { Prng } from "../../../src/base/prng.ts";
-import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { filesOf } from "../../../src/storage/file-names.ts";
-import { BLOB_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const LARGE_BYTES = 20_000;
@@ -83,19 +80,6 @@ class BlobCluster {
     this.cluster.waitFor("the space returns", () => this.bytes < fullBytes / 4, RETURN_MS_MAX);
     this.expectValues();
   }
-}
-
-function blobsWaitForAnOlderMember(seed: number): void {
-  const run = new BlobCluster(seed, 3);
-  const upgrade = announceRelease(run.cluster, 2, CAPABILITIES.blobs.version - 1);
-  run.put("early", 6);
-  run.maintain("flush");
-  check(run.format === 1 && run.sizesOf("blob").length === 0, "a blob preceded the upgrade");
-  upgrade();
-  run.put("late", 8);
-  run.losePower();
-  check(run.format === BLOB_FORMAT, "no blob followed the upgrade");
-  run.expectValues();
 }
 
 function tableVersion1KeepsItsFormat(seed: number): void {
@@ -209,7 +193,6 @@ function aDeletedPrefixReturnsItsSpace(seed: number): void {
 
 export const BLOB_SCENARIOS = [
   aFullDiskRewritesDenseBlobs,
-  blobsWaitForAnOlderMember,
   tableVersion1KeepsItsFormat,
   expiredValuesReturnTheirSpace,
   spaceReturnsAfterARestart,

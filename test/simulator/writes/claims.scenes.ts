@@ -3,11 +3,9 @@ import { deepStrictEqual as same, ok } from "node:assert";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { CLAIMED_WRITES_MAX, WAKING_MS } from "../../../src/cluster/local/replica/claims.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
-import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
 import { failedReply } from "../../../src/cluster/peers/peer-failure.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import {
   ScriptedCluster,
   type ScriptedNode,
@@ -23,7 +21,6 @@ const CREATE = { ...ONCE, condition: { kind: "if-none-match", etags: "*" } } as 
 const UNKNOWN = "write-indeterminate";
 const PAUSE_MS = 15_000;
 const MINUTE_MS = 60_000;
-const OLDER_VERSION = CAPABILITIES.claims.version - 1;
 
 const outcomeOf = (write: Promise<unknown>): Promise<string> =>
   write.then(
@@ -330,28 +327,6 @@ export const CLAIM_SCENES: Record<string, () => void> = {
     loseAt(c);
     a.patch("k", ONE_MORE, { idempotencyKey: "next" });
     same(cluster.minted, minted + 1);
-  },
-  "an older node is asked by a read, also while it stands aside"() {
-    const [a, , older] = formed();
-    const { cluster } = a;
-    announceRelease(cluster.sim, older.index, OLDER_VERSION);
-    older.mintAlone("k", "v", CREATE);
-    holdLease(a, older, "far");
-    ok(cluster.run(create(a)).isReplay);
-    same(cluster.countSent("claim", older), 0);
-  },
-  "beside an older replica, a retry asks a node that stands aside"() {
-    const [a, b, older] = formed(3, { strict: true });
-    const { cluster } = a;
-    announceRelease(cluster.sim, older.index, OLDER_VERSION);
-    // The first attempt has its majority with the older node, which notes nothing.
-    cluster.intercept = ({ from, request }) =>
-      from === a && (request.kind === "claim" || request.side !== undefined) ? "full" : undefined;
-    same(retry(a), UNKNOWN);
-    holdLease(b, a, "far");
-    ok(cluster.run(increment(b)).isReplay);
-    cluster.intercept = undefined;
-    same(countAt(b), "1");
   },
   "a node of an unknown version that refuses a claim is asked by a read"() {
     const [a, , older] = formed();

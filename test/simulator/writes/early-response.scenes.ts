@@ -2,7 +2,6 @@
 import { deepStrictEqual as same, ok } from "node:assert";
 import { wallMsOfHlc } from "../../../src/causality/hlc.ts";
 import { maxHlc } from "../../../src/causality/lww.ts";
-import { announceRelease } from "../../support/announce-release.ts";
 import { ScriptedCluster, type ScriptedNode, every } from "../../support/scripted-cluster.ts";
 import type { Scenes } from "../../planted/scenes.ts";
 
@@ -123,12 +122,8 @@ export const EARLY_RESPONSE_SCENES: Record<string, () => void> = {
         : undefined;
     same(ask(put()).status, 504);
   },
-  "with a fallback node, or beside an older coordinator, there is no early response"() {
-    const { cluster, sim, coordinator, third, ask, early } = apart(4);
-    const upgrade = announceRelease(sim, coordinator.index, 11);
-    same(ask(CREATE).status < 300, true);
-    ok(cluster.sent.every(({ request }) => request.forwarder === undefined));
-    upgrade();
+  "with a fallback node, there is no early response"() {
+    const { cluster, third, ask, early } = apart(4);
     same([ask(put()).status, early.count], [204, 1]);
     cluster.down(third);
     same([ask(put()).status, early.count], [204, 1]);

@@ -10,9 +10,6 @@ import { decodeRecord, recordOf } from "../../../src/causality/record.ts";
 import type { LocalNode } from "../../../src/cluster/local/node/local-node.ts";
 import { takeState } from "../../../src/cluster/local/node/take-state.ts";
 import type { MergeMessage, PeerReply } from "../../../src/cluster/peers/peer-messages.ts";
-import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
-import { NODE_PARAMETERS } from "../../../src/cluster/local/node/node-parameters.ts";
-import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { ClockCeiling } from "../../../src/cluster/local/replica/clock-ceiling.ts";
 import { idempotencyKeyOf } from "../../../src/cluster/local/replica/idempotency.ts";
 import { encodeState } from "../../../src/cluster/local/replica/join-states.ts";
@@ -421,26 +418,6 @@ function shortReplyInLinkedBucket(seed: number): void {
   expect(linked.get(far, "k").text === LONG_VALUE, "the linked cluster has the value").toBe(true);
 }
 
-/** Sets the latest protocol version of every node, in the handshake and in gossip. */
-function speakUpTo(max: number): void {
-  Object.assign(VERSIONS, { max });
-  NODE_PARAMETERS.announcedVersion = max;
-}
-
-function fullReplyToOlderProtocol(seed: number): void {
-  const { max } = VERSIONS;
-  speakUpTo(CAPABILITIES.shortReplies.version - 1);
-  try {
-    const cluster = new HeldTurns(`older protocol/${seed}`);
-    const omitted = watchReplies(cluster.local(1));
-    const call = putOf(cluster.keysOf(0, 1)[0]!, LONG_VALUE, { Prefer: "return=representation" });
-    expect(cluster.call(1, call).text).toContain(LONG_VALUE);
-    expect(omitted).toEqual([false]);
-  } finally {
-    speakUpTo(max);
-  }
-}
-
 /** The batch that has raised the clock's ceiling is rolled back inside `apply`, so the next one has to raise it. */
 function ceilingAfterRollback(seed: number): void {
   const cluster = new HeldTurns(`ceiling/${seed}`, 1, { walSegmentBytes: "4KiB" });
@@ -510,7 +487,6 @@ export const TURN_SCENARIOS = [
   shortcutKeepsSideEntries,
   shortReplyGivesSameResponse,
   shortReplyInLinkedBucket,
-  fullReplyToOlderProtocol,
   ceilingAfterRollback,
   strongRollbackInsideApply,
   pauseBeforeMerge,

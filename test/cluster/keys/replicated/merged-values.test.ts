@@ -207,23 +207,6 @@ test("where all owners are away others count and add for them, and take nothing 
 });
 
 describe("programs from before merged values", () => {
-  test("keep PATCH away from all as long as one of them is a member", () => {
-    const [a, b] = start(3);
-    const { versions } = a.local.cluster;
-    const of = versions.of.bind(versions);
-    const announce = (version) => (versions.of = (id) => (id === b.id ? version : of(id)));
-    announce(1);
-    expect(codeOf(() => a.patch("k", { increment: 1 }))).toBe("not-implemented");
-    announce(undefined);
-    expect(codeOf(() => a.patch("k", { increment: 1 }))).toBe("unavailable");
-    expect(cluster.nodes.map(({ store }) => store.format)).toEqual([1, 1, 1]);
-    announce(of(b.id));
-    expect(patched(a, { increment: 1 })).toEqual(["1"]);
-    // A node that holds one knows that there was no such program any more.
-    announce(undefined);
-    expect(patched(a, { increment: 1 })).toEqual(["2"]);
-  });
-
   test("refuse the data directories of all who hold one, also as a hint", () => {
     const [a, b, c, d, e] = start(5);
     cluster.down(c);

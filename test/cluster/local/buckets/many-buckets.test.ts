@@ -1,12 +1,10 @@
 /** The limits of the bucket table apply where an entry is made; no merge drops an entry. */
 import { expect, test } from "bun:test";
-import { HutchError } from "../../../../src/base/errors.ts";
 import { hlcOfWallMs } from "../../../../src/causality/hlc.ts";
 import {
   CONFIGURED_BUCKETS_MAX,
   DELETED_BUCKETS_MAX,
   LISTED_BUCKETS_MAX,
-  OLD_TABLE_ENTRIES_MAX,
 } from "../../../../src/cluster/local/buckets/bucket-limits.ts";
 import {
   clusterWith,
@@ -88,22 +86,4 @@ test("many buckets: a deletion displaces the oldest one, but none that is younge
   expect(locals.map(({ buckets }) => buckets.entryOf("old0"))).toEqual([undefined, undefined]);
   expect(codeOf(cluster.request(0, "/v1/buckets/second", DELETE))).toBe("409 too-many-buckets");
   expect(setBucket(cluster, 1, "second", { ttl: 1 }).status).toBe(200);
-});
-
-test("many buckets: a change is refused if an older node with a full table would ignore it", () => {
-  const cluster = clusterWith(
-    "older",
-    entriesNamed("b", OLD_TABLE_ENTRIES_MAX, { isDeleted: true, hlc: 1 }),
-    2,
-  );
-  const { peers } = cluster.clusterOf(0).local;
-  const call = peers.call.bind(peers);
-  // An older node does not know the topic, and its table has no room for a new name.
-  peers.call = (node, request, ...rest) =>
-    request.kind === "table"
-      ? Promise.reject(new HutchError("not-implemented", "Cannot answer: want a later version"))
-      : call(node, request, ...rest);
-  expect(codeOf(setBucket(cluster, 0, "new", { ttl: 1 }))).toBe("501 not-implemented");
-  expect(setBucket(cluster, 0, "b7", { ttl: 1 }).status).toBe(200);
-  expect(cluster.json(1, "/v1/buckets/b7")).toMatchObject({ ttl: 1 });
 });

@@ -68,15 +68,9 @@ function worldOf({ self = 0, liveness = {}, phase = {}, refused = [], broken = [
       return role === "primary" ? `${place}` : `${place} for ${share}`;
     });
   const aside = { has: () => false, causeOf: () => undefined };
-  const versions = { of: () => 12 };
   const coordinators = (hasWay = false, isCommand = false) =>
-    at(
-      new PeerHealth(set, peers, aside, { hasWayTo: () => hasWay }, versions).coordinators(
-        set,
-        isCommand,
-      ),
-    );
-  return { set, at, acting, coordinators, versions };
+    at(new PeerHealth(set, peers, aside, { hasWayTo: () => hasWay }).coordinators(set, isCommand));
+  return { set, at, acting, coordinators };
 }
 
 test("owners are the first n of the walk, down or not", () => {
@@ -115,14 +109,9 @@ test("coordinators are replicas that serve, in ring order, those behind a breake
   expect(some.coordinators(true)).toEqual([0, 2]);
 });
 
-test("a command passes over a suspect, unless that runs a release whose commands would undo it", () => {
-  const { coordinators, versions } = worldOf({ liveness: { 0: "suspect" }, broken: [0], self: 1 });
+test("a command passes over a suspect", () => {
+  const { coordinators } = worldOf({ liveness: { 0: "suspect" }, broken: [0], self: 1 });
   expect(coordinators(false, true)).toEqual([1, 2, 0]);
-  versions.of = () => 11;
-  expect([coordinators(false, true), coordinators()]).toEqual([
-    [0, 1, 2],
-    [1, 2, 0],
-  ]);
 });
 
 test("what a write can hope for counts fallbacks only where it is sloppy", () => {

@@ -3,7 +3,6 @@ import { deepStrictEqual as same, ok } from "node:assert";
 import { Handover } from "../../../../src/cluster/membership/layout/handover.ts";
 import { WriteBatch } from "../../../../src/storage/store.ts";
 import { differencesIn } from "../../../../src/simulator/contents.ts";
-import { announceRelease } from "../../../support/announce-release.ts";
 import { ScriptedCluster, type ScriptedNode, codeOf } from "../../../support/scripted-cluster.ts";
 import type { Scenes } from "../../../planted/scenes.ts";
 import { clusterWith, holdHandover, leave, post, syncOf, untilChanged } from "./layout-steps.ts";
@@ -243,15 +242,6 @@ export const HANDOVER_GAP_SCENES: Record<string, () => void> = {
       untilChanged(client);
       ok(incrementAll().every(({ isReplay }) => isReplay));
     }
-  },
-  "an older node is sent no idempotency entries"() {
-    const cluster = clusterWith(4, { n: 1 });
-    const [owner, ...others] = cluster.walk("k");
-    owner.put("k", "v", { idempotencyKey: "once" });
-    for (const { index } of others) announceRelease(cluster.sim, index, 11);
-    leave(owner);
-    untilChanged(owner);
-    same(cluster.countSent("attempts"), 0);
   },
   "reads do not move to a layout that the only replica has skipped": () => skipLayout(4, { n: 1 }),
   "strong reads do not move to a layout that a majority has skipped": () =>

@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { HutchError } from "../../../../src/base/errors.ts";
 import {
   LAYOUT_NEWS,
   LayoutExchange,
@@ -77,18 +76,16 @@ test("the summary of a join among 200 nodes is shorter than a hundredth of the s
 });
 
 /** Sends `state` to a node that has `other`. Returns the form of each request. */
-async function formsOf(state: LayoutState, other: LayoutState, max = 6, isKnown = true) {
+async function formsOf(state: LayoutState, other: LayoutState) {
   const forms: string[] = [];
   const view = { state: other };
   const receiver = new LayoutExchange({ view } as never, async (theirs) => {
     view.state = view.state.merge(theirs);
   });
   const peers = {
-    versionsOf: () => (isKnown ? { min: 1, max } : undefined),
     call: async (_: string, { body }: { body: Uint8Array }) => {
       const isSummary = body[0] !== state.encode()[0];
       forms.push(isSummary ? "summary" : "whole");
-      if (isSummary && max < 6) throw new HutchError("bad-request", "Cannot read message");
       return { kind: "exchange", body: await receiver.answer(body, memberOf(0).id) };
     },
   };
@@ -105,9 +102,6 @@ test("a receiver that lacks a part gets a longer summary, and then the whole sta
   expect(await formsOf(firstOf(11, 2), first)).toBe("summary,summary,whole");
 });
 
-test("an older node and a small cluster get whole states", async () => {
-  const first = firstOf(10);
-  expect(await formsOf(withJoins(first, 1), first, 5)).toBe("whole");
-  expect(await formsOf(withJoins(first, 1), first, 5, false)).toBe("summary,whole");
+test("a small cluster gets whole states", async () => {
   expect(await formsOf(withJoins(firstOf(8), 1), firstOf(8))).toBe("whole");
 });

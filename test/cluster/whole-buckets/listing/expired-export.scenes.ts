@@ -1,6 +1,5 @@
-/** Exports with trimmed values meet a wrong clock, and a cluster with an older member. */
+/** Exports with trimmed values meet a wrong clock. */
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
-import { announceRelease } from "../../../support/announce-release.ts";
 import type { Scenes } from "../../../planted/scenes.ts";
 
 export const WAYS = ["import", "restore"] as const;
@@ -26,7 +25,7 @@ export function load(cluster: SimCluster, way: string, bucket: string, lines: st
 
 /** What is wrong, "" for nothing. */
 export function runExpiredExports(seed: number): string {
-  return withWrongClock(seed) || withOlderMember(seed);
+  return withWrongClock(seed);
 }
 
 /** Two nodes have no majority that could outvote a clock. */
@@ -43,25 +42,6 @@ function withWrongClock(seed: number): string {
   for (const way of WAYS) {
     load(cluster, way, "b", early);
     if (cluster.request(0, "/v1/kv/b/k").text !== "alive") return `the ${way} destroys a value`;
-  }
-  return "";
-}
-
-function withOlderMember(seed: number): string {
-  const cluster = new SimCluster(seed, { nodes: 3 }).form();
-  ask(cluster, "PUT kv/b/k", "brief", { "X-TTL": "2" });
-  const whole = ask(cluster, "GET export/b");
-  cluster.world.run(3000);
-  const trimmed = ask(cluster, "GET export/b");
-  announceRelease(cluster, 2);
-  for (const way of WAYS) {
-    load(cluster, way, "b", trimmed);
-    if (ask(cluster, "GET export/b") !== whole) return `the ${way} changes the payload of a dot`;
-    load(cluster, way, way, trimmed);
-    const first = ask(cluster, `GET export/${way}`);
-    if (first.includes("expiresAtMs")) return `the ${way} stores a trimmed dot`;
-    for (const lines of [trimmed, whole]) load(cluster, way, way, lines);
-    if (ask(cluster, `GET export/${way}`) !== first) return `a second ${way} changes the key`;
   }
   return "";
 }

@@ -23,7 +23,11 @@ import { ScanCluster, nodeId, randomLayout, stateOf } from "../../../harness/par
 const Q = 16;
 const NONE = new Uint8Array(0);
 const ALL: ScanMessage = {
-  kind: "scan",
+  kind: "range",
+  content: "records",
+  expiredByMs: 0,
+  reader: "",
+  digested: NONE,
   bucket: "demo",
   partitions: PartitionSet.all(Q).bytes,
   lower: NONE,

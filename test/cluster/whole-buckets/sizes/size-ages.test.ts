@@ -4,11 +4,8 @@ import type { BucketSize } from "../../../../src/administration/reports.ts";
 import { DecodeError } from "../../../../src/base/encoding/byte-reader.ts";
 import { isOldSize } from "../../../../src/base/text/uncounted.ts";
 import { withFreshSizes } from "../../../../src/cli/keys/fresh-sizes.ts";
-import { CAPABILITIES } from "../../../../src/cluster/peers/capabilities.ts";
-import { SIZES_QUESTION } from "../../../../src/cluster/whole-buckets/sizes/size-messages.ts";
 import { SizeSample } from "../../../../src/cluster/whole-buckets/sizes/size-sample.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
-import { announceRelease } from "../../../support/announce-release.ts";
 import { expectStatus } from "./quota.scenes.ts";
 
 const TENANTS = Array.from({ length: 250 }, (_, index) => `tenant-${100 + index}`);
@@ -60,14 +57,10 @@ test("the age is that of the oldest count, also if only another node has it", ()
   expect(old[0]!.size.ageMs).toBeWithin(PAUSE_MS, PAUSE_MS + 3000);
 });
 
-test("a node that is down is not waited for, and an older node makes the age unknown", () => {
+test("a node that is down is not waited for", () => {
   const cluster = new SimCluster("mixed", { nodes: 3 }).form();
   expectStatus(cluster, 0, "PUT kv/b/k", 200, "v");
-  const upgrade = announceRelease(cluster, 2, CAPABILITIES.datedSizes.version - 1);
   cluster.world.run(1000);
-  expect(sizeAt(cluster, 0, "b")).toEqual({ keys: 1, bytes: 2 });
-  expect([...SIZES_QUESTION.encode({ names: ["b"], wantsAges: false })]).toEqual([1, 1, 98]);
-  upgrade();
   cluster.crash(2);
   cluster.world.run(5000);
   const size = { keys: 1, bytes: 2, uncounted: ["n3"], ageMs: expect.any(Number) };

@@ -1,8 +1,6 @@
 /** Watches miss no deletion and no expiry, and a layout change repeats nothing. */
 import { describe, expect, test } from "bun:test";
-import { CAPABILITIES } from "../../../../src/cluster/peers/capabilities.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
-import { announceRelease } from "../../../support/announce-release.ts";
 import { SHOP } from "../../../support/linked-clusters.ts";
 import { MIB, OutageCluster } from "../../../support/outage-cluster.ts";
 import { freshSeeds } from "../../../support/fresh-seeds.ts";
@@ -114,13 +112,5 @@ describe("expiry events", () => {
     run.put(0, "plain/k", "v".repeat(200), { "X-TTL": "2" });
     expect(expiredAfter(8000)).toEqual(["k"]);
     expect(run.cluster.request(0, "/metrics").text).toContain("hutch_trim_records_total 0");
-  });
-
-  test("are refused until all members know them", () => {
-    const { cluster } = new OutageCluster("expiry events", 3, { seed: 6, flags });
-    const upgrade = announceRelease(cluster, 2, CAPABILITIES.expiryEvents.version - 1);
-    expect(enable(cluster, "plain").text).toContain("n3");
-    upgrade();
-    expect(enable(cluster, "plain").status).toBe(200);
   });
 });
