@@ -55,4 +55,10 @@ export const FORMING: readonly PlantedBug[] = [
     ["forming", "correctedAddress"],
     ["gossip/membership", "    if (wantsRecord) effects.owesRecord = true;\n", ""],
   ),
+  bugOfTest(
+    "founder-calls-nobody",
+    "The first layout has every node that has asked, whether or not it can be called.",
+    ["forming", "uncallableAmongFounders"],
+    [FORMATION, "return known.filter(({ id }) => responding.has(id));", "return known;"],
+  ),
 ];

@@ -4,7 +4,10 @@
  *   fresh node     asks the seeds (`peer-knock.ts`) until one reports an existing cluster, adopts the cluster's id,
  *                  secret and layouts, and asks to join (`layout-join.ts`)
  *   first seed     asks too. When every seed has responded and all are fresh, it founds the cluster, with a layout of
- *                  all seeds and all other nodes that have asked by then
+ *                  the seeds and the other nodes that have asked by then
+ *
+ * Invariant: a node enters the first layout, as any later one, only after it has responded at the address that it
+ * advertises. The others find a cluster when they ask again, and their joins wait (`layout/join-admission.ts`).
  *
  * Only the first seed founds a cluster, and only after every seed has responded, so any start order gives one cluster.
  * Where several nodes are their own first seed, `founding-claim.ts` lets one of them found.
@@ -21,7 +24,9 @@ import { LAYOUT_MEMBERS_MAX, type LayoutMember } from "../../ring/layout.ts";
 import { JOIN, nameTaken } from "./layout/layout-join.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import type { NodeConfig, NodeDirectory } from "../local/node/node-config.ts";
+import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
+import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
 import type { KnockMessage, KnockReply, PeerRequest } from "../peers/peer-messages.ts";
 import { hasCluster, readRefusal, uncertified } from "../peers/peer-refusal.ts";
 import { addressObjection } from "./first-seed.ts";
@@ -53,6 +58,8 @@ const LOG_CHANGE_ROUNDS = 5;
 const FOUNDING_ROUNDS = 10;
 /** A node other than the first seed asks at most this many seeds in a round: the first, and the others in turn. */
 export const SEEDS_ASKED_MAX = 8;
+/** The founder calls at most this many advertised addresses at once. */
+const CALLED_AT_ONCE_MAX = 64;
 
 export class Formation {
   private readonly config: NodeConfig;
@@ -169,9 +176,10 @@ export class Formation {
       claim.isClaiming = false;
       return { answered, reason: obstacle };
     }
+    const callable = await this.#callable(fresh, (seed) => answers[asked.indexOf(seed)]);
     const claimants = heard.filter(({ isClaiming }) => isClaiming).map(({ id }) => id);
     const askedIds = new Set([...rivals, ...heard].map(({ id }) => id));
-    if (claim.mayFound(askedIds, claimants)) return this.found(fresh);
+    if (claim.mayFound(askedIds, claimants)) return this.found(callable);
     return {
       answered,
       reason: "this node, or another that is its own first seed, is about to found",
@@ -204,11 +212,46 @@ export class Formation {
     );
   }
 
-  private found(fresh: readonly LayoutMember[]): FormedCluster {
+  /**
+   * The nodes that respond at their advertised addresses, of the seeds and of those that have asked.
+   * @param answerAt the response at an address in this round, which spares a call
+   */
+  async #callable(
+    seeds: readonly LayoutMember[],
+    answerAt: (address: PeerAddress) => Heard | string | undefined,
+  ): Promise<LayoutMember[]> {
+    const known = [...this.waiting.values(), ...seeds];
+    const responding = new Set([this.config.self.id]);
+    for (const { id, peerAddress } of known) {
+      const answer = answerAt(peerAddress);
+      if (typeof answer === "object" && answer.id === id) responding.add(id);
+    }
+    const unchecked = new Map(known.map((one) => [one.id, one]));
+    for (const id of responding) unchecked.delete(id);
+    await forEachConcurrently(CALLED_AT_ONCE_MAX, [...unchecked.values()], async (member) => {
+      if (await this.#responds(member)) responding.add(member.id);
+    });
+    return known.filter(({ id }) => responding.has(id));
+  }
+
+  async #responds({ id, name, peerAddress }: LayoutMember): Promise<boolean> {
+    const reason = await this.peers.knock(peerAddress, EMPTY_KNOCK, ASK_TIMEOUT_MS).then(
+      ({ hello }) => (hello.nodeId === id ? undefined : "another node responds there"),
+      reasonOf,
+    );
+    if (reason === undefined) return true;
+    this.peers.options.logger.warn("join_postponed", {
+      node: name,
+      reason: `${peerAddress}: ${reason}`,
+    });
+    return false;
+  }
+
+  private found(callable: readonly LayoutMember[]): FormedCluster {
     const { config, directory, peers } = this;
     const { q, clusterId, clusterSecret } = directory.identity;
     // Of the nodes with one name, the last of this list is in the layout. The others are refused when they ask again.
-    const all = [...this.waiting.values(), ...fresh, config.self];
+    const all = [...callable, config.self];
     const byName = new Map(all.map((one) => [one.name, one]));
     const members = [...new Map(byName.values().map((one) => [one.id, one])).values()];
     const layout = assignLayout({ version: 1, q, n: config.n, members });

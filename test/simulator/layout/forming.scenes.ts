@@ -4,6 +4,7 @@ import { readU32 } from "../../../src/base/encoding/byte-reader.ts";
 import { messageOf } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { FrameReader, VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
+import { formatAddress } from "../../../src/config/setting-kinds.ts";
 import { crc32 } from "../../../src/kernels/kernels.ts";
 import type { Link, LinkEvents, PeerPorts } from "../../../src/ports/transport.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
@@ -257,6 +258,45 @@ export function correctedAddress(seed: number) {
   expect(cluster.isMember(1)).toBe(true);
 }
 
+/** The third node asks before the founding or after it, is a seed or not, and advertises a closed port or a member's. */
+export function uncallableAmongFounders(seed: number) {
+  const prng = new Prng(`uncallable ${seed}`);
+  for (const isSeed of [false, true]) {
+    const cluster = new SimCluster(`uncallable ${prng.u32()}`, { nodes: 3 });
+    for (const node of cluster.present) setSeeds(cluster, node, isSeed ? [0, 1, 2] : [0, 1]);
+    const right = cluster.configs[2]!;
+    const wrong = isSeed ? [] : [formatAddress(cluster.configs[1]!.peer)];
+    const { host } = right.peer;
+    cluster.configs[2] = { ...right, advertise: prng.pick([`${host}:7999`, ...wrong]) };
+    for (const node of shuffled(prng, cluster.present)) {
+      cluster.start(node);
+      cluster.world.run(prng.pick([0, 0, 200, 1500]));
+    }
+    cluster.world.run(20_000);
+    expect(cluster.present.map((node) => cluster.isMember(node))).toEqual([true, true, false]);
+    const waits = cluster.world.log.filter(({ event }) => event === "join_waits");
+    expect(JSON.stringify(waits)).toContain("check its `advertise`");
+    cluster.crash(2);
+    cluster.configs[2] = right;
+    startAgain(cluster, 2);
+    cluster.quiesce(60_000);
+    expect(cluster.isMember(2)).toBe(true);
+  }
+}
+
+/** A node that has asked and then stopped for good would be a member that is down from the start. */
+export function goneBeforeFounding(seed: number) {
+  const cluster = new SimCluster(`gone before ${seed}`, { nodes: 4 });
+  for (const node of cluster.present) setSeeds(cluster, node, [0, 1]);
+  for (const node of [0, 2, 3]) cluster.start(node);
+  cluster.world.run(1000);
+  cluster.crash(3);
+  cluster.start(1);
+  cluster.waitFor("the founder has started", () => cluster.isStarted(0), 30_000);
+  const { version, members } = cluster.node(0).inside.cluster!.view.layout;
+  expect([version, ...members.map(({ name }) => name).sort()]).toEqual([1, "n1", "n2", "n3"]);
+}
+
 export const SCENARIOS = [
   oneListOfSeeds,
   eachNodeFirst,
@@ -269,6 +309,8 @@ export const SCENARIOS = [
   strangerAtFormerAddress,
   emptyMovedMemberAsksRestartedOne,
   correctedAddress,
+  uncallableAmongFounders,
+  goneBeforeFounding,
 ];
 
 export const NAMED_SCENES: Scenes = { forming: scenariosOf(SCENARIOS) };
