@@ -61,4 +61,14 @@ export const FORMING: readonly PlantedBug[] = [
     ["forming", "uncallableAmongFounders"],
     [FORMATION, "return known.filter(({ id }) => responding.has(id));", "return known;"],
   ),
+  bugOfTest(
+    "newcomer-admits-itself",
+    "A new node applies its own staged join, and so is never called.",
+    ["forming", "uncallableAfterFounding"],
+    [
+      "cluster/membership/layout/layout-join",
+      "view.isMember ? this.admission.candidates() : []",
+      "this.admission.candidates()",
+    ],
+  ),
 ];

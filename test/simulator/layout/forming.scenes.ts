@@ -128,6 +128,7 @@ export function eachListsTheOthers(seed: number) {
       ({ node, event }) => node === name && event === "waiting_for_cluster",
     )!;
     expect(fields["reason"]).toContain("give all nodes one list of seeds");
+    expect(fields["reason"]).toMatch(/`hutch init DIR --found-again`.*only for that loss/);
   }
 }
 
@@ -273,15 +274,37 @@ export function uncallableAmongFounders(seed: number) {
       cluster.world.run(prng.pick([0, 0, 200, 1500]));
     }
     cluster.world.run(20_000);
-    expect(cluster.present.map((node) => cluster.isMember(node))).toEqual([true, true, false]);
-    const waits = cluster.world.log.filter(({ event }) => event === "join_waits");
-    expect(JSON.stringify(waits)).toContain("check its `advertise`");
+    expectThirdWaits(cluster);
     cluster.crash(2);
     cluster.configs[2] = right;
     startAgain(cluster, 2);
     cluster.quiesce(60_000);
     expect(cluster.isMember(2)).toBe(true);
   }
+}
+
+/** The third node learns of its staged join before a member has tried to call it. */
+export function uncallableAfterFounding(seed: number) {
+  for (let round = 0; round < 4; round++) {
+    const cluster = new SimCluster(`uncallable later ${seed} ${round}`, { nodes: 3 });
+    for (const node of cluster.present) setSeeds(cluster, node, [0, 1]);
+    const right = cluster.configs[2]!;
+    cluster.configs[2] = { ...right, advertise: `${right.peer.host}:7999` };
+    for (const node of [0, 1]) cluster.start(node);
+    cluster.world.run(3000);
+    cluster.start(2);
+    cluster.world.run(20_000);
+    expectThirdWaits(cluster);
+  }
+}
+
+function expectThirdWaits(cluster: SimCluster) {
+  for (const node of [0, 1]) {
+    const names = cluster.clusterOf(node).view.state.newest.members.map(({ name }) => name);
+    expect(names.sort()).toEqual(["n1", "n2"]);
+  }
+  const waits = cluster.world.log.filter(({ event }) => event === "join_waits");
+  expect(JSON.stringify(waits)).toContain("check its `advertise`");
 }
 
 /** A node that has asked and then stopped for good would be a member that is down from the start. */
@@ -310,6 +333,7 @@ export const SCENARIOS = [
   emptyMovedMemberAsksRestartedOne,
   correctedAddress,
   uncallableAmongFounders,
+  uncallableAfterFounding,
   goneBeforeFounding,
 ];
 

@@ -243,9 +243,10 @@ export class LayoutJoin {
   /** Applies only joins. Operators apply other staged changes themselves. */
   private async applyStaged(): Promise<void> {
     const { layouts } = this;
-    const { logger, config } = this.node;
+    const { logger, config, view } = this.node;
     const { nextVersion } = layouts.current;
-    const joins = this.admission.candidates();
+    // A new node learns of its own staged join, but only another node can find out whether it can be called.
+    const joins = view.isMember ? this.admission.candidates() : [];
     if (joins.length === 0 || !config.areJoinsApplied) {
       this.deferrals = 0;
       return;
