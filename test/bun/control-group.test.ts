@@ -40,6 +40,18 @@ test.each([
     { "memory.max": `${64 * MIB}\n` },
     64 * MIB,
   ],
+  ["MemoryHigh= alone", "0::/\n", { "memory.max": "max\n", "memory.high": `${MIB}\n` }, MIB],
+  [
+    "MemoryHigh= of a slice, below MemoryMax= of its unit",
+    "0::/a.slice/hutch.service\n",
+    {
+      "a.slice/memory.high": `${300 * MIB}\n`,
+      "a.slice/hutch.service/memory.high": "max\n",
+      "a.slice/hutch.service/memory.max": `${512 * MIB}\n`,
+    },
+    300 * MIB,
+  ],
+  ["MemoryMax= below MemoryHigh=", "0::/\n", { "memory.max": "1\n", "memory.high": "2\n" }, 1],
   ["no limit anywhere", "0::/user.slice\n", { "user.slice/memory.max": "max\n" }, Infinity],
   [
     "version 1, where each controller has its own path",

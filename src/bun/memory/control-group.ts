@@ -6,6 +6,8 @@
  *   version 2   0::/system.slice/hutch.service         /sys/fs/cgroup/system.slice/hutch.service/memory.max
  *   version 1   4:memory:/system.slice/hutch.service   /sys/fs/cgroup/memory/.../memory.limit_in_bytes
  *
+ * Version 2 also has `memory.high`. Above it the kernel stalls a process whose memory it cannot reclaim.
+ *
  * A container may be given a path that it cannot see. The limit of its visible root applies then.
  */
 import { readFileSync } from "node:fs";
@@ -13,6 +15,7 @@ import { attempt } from "../../base/errors.ts";
 
 const LINE = /^\d+:([^:]*):(.*)$/;
 const GROUPS = "/sys/fs/cgroup";
+const MEMORY_FILES = { 1: ["memory.limit_in_bytes"], 2: ["memory.max", "memory.high"] } as const;
 
 /**
  * Bytes; `Infinity` where there is no limit, or no control group.
@@ -20,8 +23,8 @@ const GROUPS = "/sys/fs/cgroup";
  * @param root a prefix for all paths, for tests
  */
 export function controlGroupLimit(root = ""): number {
-  const limits = groupsOf(root, "memory").map(({ directory, version }) =>
-    textOf(`${directory}/${version === 1 ? "memory.limit_in_bytes" : "memory.max"}`),
+  const limits = groupsOf(root, "memory").flatMap(({ directory, version }) =>
+    MEMORY_FILES[version].map((file) => textOf(`${directory}/${file}`)),
   );
   return least(limits.map((text) => Number.parseInt(text, 10)));
 }
