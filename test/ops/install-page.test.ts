@@ -65,6 +65,23 @@ describe("docs/install.md", () => {
     expect(page).toContain(`dist/hutch-${manifest.version}.tgz`);
   });
 
+  test.each([
+    ["10.9.2", []],
+    ["11.12.1", []],
+    ["12.0.0", ["allow-git=root"]],
+  ])("adds to the .npmrc of npm %s the lines %j, as the other pages do", (version, added) =>
+    withDirectory(async (cwd) => {
+      const [line] = /^.*>> \.npmrc$/m.exec(page)!;
+      for (const name of ["beside-my-app", "recipes"])
+        expect(pageText(`docs/${name}.md`)).toContain(`\n${line}\n`);
+      const path = join(cwd, ".npmrc");
+      writeFileSync(path, "fund=false");
+      const script = `npm() { echo ${version}; }\n${line}`;
+      expect(Bun.spawnSync(["sh", "-e", "-c", script], { cwd }).exitCode).toBe(0);
+      expect(readFileSync(path, "utf8").trimEnd().split("\n")).toEqual(["fund=false", ...added]);
+    }),
+  );
+
   test("names files that there are", () => {
     const files = [...page.matchAll(/\bops\/[\w./-]+\w/g)].map(([file]) => file);
     expect(files.length).toBeGreaterThan(4);

@@ -1,17 +1,18 @@
 /** hutch, installed from git as it stands here: by npm on a machine that has Node only, and by Bun. */
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
-import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { adaptersWorkIn, clientWorksIn, nodeWorksIn, typesAreWhole } from "./applications.ts";
 import { cloneAsItStands, OtherMachine, useAll, whyMissing } from "./other-machine.ts";
 import { describeUnless, testUnless } from "../../harness/skips.ts";
+import { pageText } from "../../harness/pages.ts";
 import { required } from "../../harness/prerequisites.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
 
 const repository = cloneAsItStands();
-const withNode = new OtherMachine("node", "npm", "npx", "git");
+const withNode = new OtherMachine("node", "npm", "npx", "git", "cut");
 const withBun = new OtherMachine("bun", "git");
 afterAll(() => {
   rmSync(repository, { recursive: true, force: true });
@@ -22,8 +23,8 @@ afterAll(() => {
 const cannot = async (machine, ...command) => whyMissing(await machine.run(command));
 
 const url = `git+file://${repository}`;
-// As docs/install.md says, for npm 12.
-writeFileSync(join(withNode.home, ".npmrc"), "allow-git=root\n");
+const [allowGit] = /^.*>> \.npmrc$/m.exec(pageText("docs/install.md"))!;
+expect(await withNode.run(["sh", "-c", allowGit])).toMatchObject({ exitCode: 0, stderr: "" });
 const noNpm = await cannot(withNode, "npm", "install", "--prefer-offline", url);
 const noBun = await cannot(withBun, "bun", "add", "--prefer-offline", url);
 const deno = ["npm", "exec", "--yes", "--prefer-offline", "--package=deno@2.9.6", "--", "deno"];
