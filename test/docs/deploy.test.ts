@@ -1,6 +1,13 @@
 /** The commands of docs/deploy.md, in their order, on four network namespaces or else on loopback addresses. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { appendFileSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { attempt as orNothing } from "../../src/base/errors.ts";
 import { freePort } from "../harness/free-port.ts";
@@ -27,6 +34,9 @@ const backup = deployCommands("Backups");
 const add = deployCommands("Add a machine");
 const renew = deployCommands("Renew certificates");
 const token = deployCommands("Change tokens or settings");
+const newToken = deployCommands("Replace a token");
+const newKey = deployCommands("Replace a leaked private key");
+const foundAgain = deployCommands("Rebuild after the loss of all disks");
 /** The drill on real systemd runs these blocks. */
 const DRILLED_ONLY = ["Replace a lost machine", "Remove a machine", "Upgrade"].map(deployCommands);
 /** `test/e2e/set-up/growing.test.ts` runs this block. */
@@ -54,6 +64,11 @@ async function run(script: string): Promise<string> {
   if (!isOk) throw new Error(`${script}\n${stdout}\n${stderr}`);
   return stdout;
 }
+
+const installOf = (machine: string): string => {
+  const host = `root@10.0.0.${"abcd".indexOf(machine) + 1}`;
+  return `scp -r deploy/${machine} ${host}:; ssh ${host} sh ${machine}/install.sh`;
+};
 
 async function logged(index: number, words: string, times = 1): Promise<void> {
   const deadlineMs = Date.now() + WAIT_MS;
@@ -90,7 +105,7 @@ afterAll(async () => {
 
 test("seven commands start three secured nodes, each at its first attempt", async () => {
   expect(blocksOf(pageText("docs/deploy.md"))).toHaveLength(
-    6 + DRILLED_ONLY.length + BY_HAND.length,
+    9 + DRILLED_ONLY.length + BY_HAND.length,
   );
   expect(install.split("\n")).toHaveLength(7);
   expect(await run(install)).toMatch(
@@ -170,6 +185,27 @@ test("a renewed certificate and a new token are loaded without a restart", async
   expect(read(0, "etc/hutch/cert.pem")).not.toBe(before[2]!);
 });
 
+test("the backup gets a new token, and the old one is refused", async () => {
+  await run(`cp deploy/operator/backup.token old.token\n${newToken}`);
+  await run(backup);
+  const old = await tryScript(
+    `${OPERATOR}; ./hutch status --url https://10.0.0.1:${port} --token-file old.token`,
+  );
+  expect([old.isOk, old.stderr]).toEqual([false, expect.stringContaining("not expired")]);
+});
+
+test("after a leak, a machine has a new key, and the old authority is not trusted", async () => {
+  const before = read(0, "etc/hutch/key.pem");
+  await run(`cp deploy/operator/ca.pem old-ca.pem\n${newKey}`);
+  for (const machine of "bcd") await run(installOf(machine));
+  expect(read(0, "etc/hutch/key.pem")).not.toBe(before);
+  await run("ssh root@10.0.0.1 systemctl restart hutch");
+  await logged(0, " is ready on ", 2);
+  const get = `${OPERATOR}; ./hutch get demo/hello --url https://10.0.0.1:${port}`;
+  expect(await run(get)).toBe("world");
+  expect((await tryScript(`${get} --ca old-ca.pem`)).stderr).toMatch(/certificate/i);
+});
+
 test("a changed setting restarts the node", async () => {
   const edit = `echo 'slow-request = "2s"' >> deploy/c/hutch.toml`;
   expect(await run(`${edit}; ${INSTALL_C}`)).toMatch(/restarted.*\nThe node is ready/);
@@ -210,4 +246,21 @@ test("the install script refuses another node's folder, and keeps an edited file
   appendFileSync(on(1, "etc/hutch/cluster.keys"), "\n");
   const edited = await tryScript("ssh root@10.0.0.2 sh b/install.sh");
   expect(edited).toMatchObject({ isOk: false, stderr: expect.stringContaining("was edited") });
+});
+
+test("after a replacement and the loss of all disks, the nodes say how to found again", async () => {
+  for (const index of addresses.keys()) {
+    orNothing(Error, () => process.kill(Number(read(index, "pid")), "SIGKILL"));
+    await run(`ssh root@10.0.0.${index + 1} rm -rf /var/lib/hutch /etc/hutch`);
+    writeFileSync(on(index, "journal"), "");
+  }
+  await run(`rm deploy/c/hutch.toml deploy/c/tokens.json deploy/c/hutch.service
+    ./hutch init deploy --remove d --replace a --add e=10.0.0.1`);
+  const installs = [installOf("b"), installOf("c"), installOf("a").replaceAll(/\ba\b/g, "e")];
+  for (const script of installs) await tryScript(script.replace(" sh ", " WAIT_SECONDS=0 sh "));
+  await logged(1, "run `hutch init DIR --found-again`");
+  expect(await run(foundAgain)).toContain("sh c/install.sh ./hutch");
+  for (const script of installs.slice(1)) await run(script);
+  for (const index of [0, 1, 2]) await logged(index, " is ready on ");
+  expect(await run(check)).toEndWith("world");
 });

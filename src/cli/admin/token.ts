@@ -32,7 +32,11 @@ const TOKEN_PREFIX = "hutch_";
 
 export function newToken(): { readonly token: string; readonly sha256: string } {
   const token = TOKEN_PREFIX + base64url(new BunRandom().bytes(TOKEN_BYTES));
-  return { token, sha256: createHash("sha256").update(token).digest("hex") };
+  return { token, sha256: digestOfToken(token) };
+}
+
+export function digestOfToken(token: string): string {
+  return createHash("sha256").update(token).digest("hex");
 }
 
 export function createToken(options: Options): void {
@@ -69,7 +73,7 @@ function refuseLoss({ out }: Options): void {
   throw new HutchError(
     "bad-config",
     `Cannot use --out "${out}": the file is not empty, and what is in it may be a token that ` +
-      "is kept nowhere else; choose another name",
+      "is kept nowhere else; delete the file if you have revoked its token, or choose another name",
   );
 }
 

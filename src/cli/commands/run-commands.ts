@@ -115,6 +115,7 @@ export const RUN_COMMANDS: Commands = {
       .option("--add <NAME=ADDRESS,...>", "add machines to the cluster in DIR", withCommas)
       .option("--remove <NAME,...>", "remove machines from the files in DIR", onlyOnce("--remove"))
       .option("--replace <NAME>", "a lost machine that the one of --add replaces")
+      .option("--found-again", "begin an empty cluster; only after all disks are lost")
       .option("--renew", "renew the certificates of all machines")
       .option("--renew-authority", "renew the authority's certificate too")
       .examples(

@@ -3,7 +3,7 @@
  *
  *   version 1   has no field `version`; `machines` is one text, as `--machines` takes it
  *   version 2   `machines` is a list; adds `redisPort`, `hostNames`, `removed` and `replaces`;
- *               `certifiedNames` and `pointsEveryMs` are optional
+ *               `certifiedNames`, `pointsEveryMs` and `removedBeforeFounding` are optional
  */
 import { HutchError } from "../../base/errors.ts";
 import { parseSecretFile, writeSecretFile } from "../console/key-file.ts";
@@ -35,6 +35,8 @@ export interface Deployment {
   readonly certifiedNames: readonly string[];
   /** The names of former machines. Their certificates stay valid, so no new machine gets one of these names. */
   readonly removed: readonly string[];
+  /** This many of them were removed before the last `--found-again`, and were never members of the present cluster. */
+  readonly removedBeforeFounding: number;
   /** The name of the lost machine, by the name of the machine that took its place. */
   readonly replaces: Readonly<Record<string, string>>;
   /** The SHA-256 of each derived file as it was last written, by its path in the directory. */
@@ -58,6 +60,7 @@ const FIELD_CHECKS: Readonly<Record<keyof Deployment, (value: unknown) => boolea
   hostNames: isTexts,
   certifiedNames: isTexts,
   removed: (value) => Array.isArray(value) && value.every(isMachineName),
+  removedBeforeFounding: (value) => value === 0 || isCount(value),
   replaces: isTable,
   written: isTable,
 };
@@ -70,6 +73,7 @@ export function readDeployment(path: string): Deployment {
       ...DEFAULTS_OF_VERSION_1,
       certifiedNames: [],
       pointsEveryMs: 0,
+      removedBeforeFounding: 0,
       ...JSON.parse(text),
     };
     if (stored.version > VERSION)
@@ -86,11 +90,12 @@ export function readDeployment(path: string): Deployment {
 
 export function writeDeployment(path: string, deployment: Deployment): void {
   const { machines, founders, port, peerPort, redisPort, partitions, pointsEveryMs } = deployment;
-  const { hostNames, certifiedNames, removed, replaces, written } = deployment;
+  const { hostNames, certifiedNames, removed, removedBeforeFounding, replaces, written } =
+    deployment;
   const stored = {
     ...{ version: VERSION, machines: machines.map(showMachine), founders },
     ...{ port, peerPort, redisPort, partitions, pointsEveryMs },
-    ...{ hostNames, certifiedNames, removed, replaces, written },
+    ...{ hostNames, certifiedNames, removed, removedBeforeFounding, replaces, written },
   };
   writeSecretFile(path, `${JSON.stringify(stored, undefined, 2)}\n`);
 }

@@ -56,12 +56,15 @@ function urlsOf(machines: readonly Machine[], port: number): string {
  * The founders are each other's seeds, and a later machine has all earlier ones as its seeds, so it can
  * never found a cluster. A sole founder gets the later machines too, or it would found a second cluster
  * on an empty disk. No other configuration changes when a machine is added. After a removal no machine
- * is its own seed.
+ * is its own seed, until `--found-again`.
  */
-function seedsOf({ machines, founders, removed }: Deployment, index: number): readonly Machine[] {
+function seedsOf(deployment: Deployment, index: number): readonly Machine[] {
+  const { machines, founders, removed, removedBeforeFounding } = deployment;
   const isSoleFounder = founders === 1 && index === 0;
   const seeds = isSoleFounder ? machines : machines.slice(0, Math.max(founders, index));
-  return removed.length === 0 ? seeds : seeds.filter((seed) => seed !== machines[index]);
+  return removed.length === removedBeforeFounding
+    ? seeds
+    : seeds.filter((seed) => seed !== machines[index]);
 }
 
 function configText(deployment: Deployment, index: number): string {
@@ -109,7 +112,15 @@ HUTCH_CA=/etc/hutch/ca.pem
 `;
 }
 
-/** `backup.env` is usually edited, and then no longer written, so this setting has a file of its own. */
+/** An edited `backup.env` with the addresses and the token of `current`. Without a token there, it keeps its own. */
+export function withCurrentAccess(edited: string, current: string): string {
+  return edited.replace(
+    /^(HUTCH_URL|HUTCH_TOKEN)=.*$/gm,
+    (line, name: string) => new RegExp(`^${name}=.+$`, "m").exec(current)?.[0] ?? line,
+  );
+}
+
+/** An edited `backup.env` gets no new lines, so this setting has a file of its own. */
 function pointVariables({ pointsEveryMs }: Deployment): string {
   return `# \`hutch init --points-every\` sets this. Without a time, the backups are nightly.
 POINTS_EVERY=${pointsEveryMs === 0 ? "" : formatDurationMs(pointsEveryMs)}

@@ -35,6 +35,7 @@ export function newDeployment(options: Options): Deployment {
     hostNames: hostNamesIn(options) ?? [],
     certifiedNames: [],
     removed: [],
+    removedBeforeFounding: 0,
     replaces: {},
     written: {},
   });
@@ -51,6 +52,7 @@ export function changedDeployment(stored: Deployment, options: Options): Deploym
   if (staying.length === 0)
     throw new HutchError("bad-config", "Cannot remove all machines; add another one first");
   const machines = [...staying, ...added];
+  const removed = [...stored.removed, ...leaving];
   return checked({
     ...stored,
     machines,
@@ -59,8 +61,13 @@ export function changedDeployment(stored: Deployment, options: Options): Deploym
     pointsEveryMs: pointsEveryIn(options) ?? stored.pointsEveryMs,
     hostNames: hostNamesIn(options) ?? stored.hostNames,
     certifiedNames: [...new Set([...stored.certifiedNames, ...stored.hostNames])],
-    removed: [...stored.removed, ...leaving],
+    removed,
     replaces: { ...stored.replaces, ...replacementIn(stored, options, asked) },
+    ...(options["foundAgain"] === true && {
+      founders: machines.length,
+      removedBeforeFounding: removed.length,
+      replaces: {},
+    }),
   });
 }
 

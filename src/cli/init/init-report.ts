@@ -11,7 +11,7 @@ import { BACKUP_DIRECTORY } from "./derived-files.ts";
 import { PARTITIONS_PER_NODE } from "./init-options.ts";
 import { dayOf, type Issuer } from "./issuer.ts";
 import type { Machine } from "./machines.ts";
-import { OPERATOR } from "./secrets.ts";
+import { OPERATOR, type RevokedToken } from "./secrets.ts";
 
 const REPLICAS = 3;
 
@@ -22,6 +22,8 @@ export interface InitOutcome {
   readonly after: Deployment;
   readonly issuer: Issuer;
   readonly hasNewAuthority: boolean;
+  readonly foundsAgain: boolean;
+  readonly revoked: readonly RevokedToken[];
   /** When the first certificate of a machine ends. */
   readonly expiresAtMs: number;
   readonly nowMs: number;
@@ -32,14 +34,22 @@ export interface InitOutcome {
 export function printOutcome(outcome: InitOutcome): void {
   printSummary(outcome);
   printWarnings(outcome);
+  for (const token of outcome.revoked) noteRevoked(outcome.directory, token);
+  if (outcome.foundsAgain)
+    note(
+      "hutch: warning: these folders begin an empty cluster on empty disks. Install them only if no " +
+        "machine has its data any more, and restore a backup before applications connect",
+    );
   print();
-  const due = outcome.after.machines.filter(({ name }) => outcome.changed.has(name));
+  const due = outcome.after.machines.filter(
+    ({ name }) => outcome.foundsAgain || outcome.changed.has(name),
+  );
   if (due.length === 0) return print("This run has changed no file of a machine.");
   printInstallation(outcome, due);
   print("Then check the cluster:");
   print(`  . ${shellWord(join(outcome.directory, OPERATOR, "operator.env"))}`);
   print(`  ${program()} status`);
-  printRemovals(outcome);
+  if (!outcome.foundsAgain) printRemovals(outcome);
 }
 
 function printSummary({ directory, before, after, issuer, expiresAtMs }: InitOutcome): void {
@@ -86,9 +96,22 @@ function printWarnings({ directory, after, issuer, hasNewAuthority, nowMs }: Ini
     );
 }
 
+function noteRevoked(directory: string, { id, roles, hasSuccessor }: RevokedToken): void {
+  const at = (name: string): string => shellWord(join(directory, OPERATOR, name));
+  const [all, own] = [at("tokens.json"), at(`${id}.token`)];
+  note(`hutch: warning: ${all} lacks the token in ${own}, so no file gets it`);
+  if (hasSuccessor)
+    return note(`Move the file of the new token "${id}" to ${own}, and run this command again.`);
+  note("To replace it, run these commands, and then this one again:");
+  note(`  rm ${own}`);
+  note(`  ${program()} token create --id ${id} --role ${roles.join()} --file ${all} --out ${own}`);
+}
+
 /** New machines come first, because a change that restarts another one needs all replicas. */
-function printInstallation({ directory, before }: InitOutcome, due: readonly Machine[]): void {
-  const isNew = ({ name }: Machine): boolean => before?.written[`${name}/hutch.toml`] === undefined;
+function printInstallation(outcome: InitOutcome, due: readonly Machine[]): void {
+  const { directory, before, foundsAgain } = outcome;
+  const isNew = ({ name }: Machine): boolean =>
+    foundsAgain || before?.written[`${name}/hutch.toml`] === undefined;
   const executable = isExecutable ? ownPath() : "dist/hutch";
   const copied = shellWord(`./${basename(executable)}`);
   // An installed package has no build scripts, so the advice says where to run this one.

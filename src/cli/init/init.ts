@@ -7,7 +7,8 @@
  *
  * Invariants: all options and certificates are checked before anything is written. An original secret
  * is never replaced (`secrets.ts`). A derived file is replaced only while it is as this command last
- * wrote it, so edits survive. Running the command again completes an interrupted run.
+ * wrote it, so edits survive. In `backup.env`, which is meant to be edited, the addresses and the token
+ * are kept current. Running the command again completes an interrupted run.
  */
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
@@ -19,7 +20,7 @@ import type { Options } from "../console/option-values.ts";
 import { note } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
 import { type Deployment, readDeployment, writeDeployment } from "./deployment.ts";
-import { BACKUP_FILE, derivedFiles } from "./derived-files.ts";
+import { BACKUP_FILE, derivedFiles, withCurrentAccess } from "./derived-files.ts";
 import { changedDeployment, newDeployment } from "./init-options.ts";
 import { printOutcome } from "./init-report.ts";
 import { noteDroppedNames } from "./issuer.ts";
@@ -33,7 +34,7 @@ import {
 } from "./secrets.ts";
 
 /** These options change an existing cluster. */
-const LATER_OPTIONS = ["add", "remove", "replace", "renew", "renewAuthority"];
+const LATER_OPTIONS = ["add", "remove", "replace", "foundAgain", "renew", "renewAuthority"];
 
 export function init(directory: string, options: Options): void {
   if (directory === "") throw new HutchError("usage", "Cannot use an empty DIR: want a directory");
@@ -73,7 +74,11 @@ export function init(directory: string, options: Options): void {
   for (const name of after.removed) retireMachine(directory, name, after, files);
   writeDeployment(path, { ...after, certifiedNames: hostNames, written });
   const expiresAtMs = Math.min(...certificates.map((certificate) => certificate.expiresAtMs));
-  printOutcome({ directory, before, after, issuer, hasNewAuthority, expiresAtMs, nowMs, changed });
+  printOutcome({
+    ...{ directory, before, after, issuer, hasNewAuthority, expiresAtMs, nowMs, changed },
+    foundsAgain: options["foundAgain"] === true,
+    revoked: secrets.revoked,
+  });
 }
 
 /** @throws HutchError `usage`, `bad-config` */
@@ -82,7 +87,7 @@ function firstOne(directory: string, options: Options): Deployment {
     throw new HutchError(
       "usage",
       `Cannot find a cluster in "${directory}"; pass the directory of an earlier \`hutch init\`, or create ` +
-        "a cluster with --machines a=ADDRESS,b=ADDRESS,c=ADDRESS and no option that adds, removes or renews",
+        "a cluster with --machines a=ADDRESS,b=ADDRESS,c=ADDRESS and no option that changes an existing one",
     );
   const deployment = newDeployment(options);
   refuseFilled(directory, "choose a new or empty directory");
@@ -114,15 +119,22 @@ function writeDerived(
   for (const [name, text] of files) {
     const path = join(directory, name);
     const found = existsSync(path) ? readTextFile(path) : undefined;
-    if (found !== undefined && found !== text && digestOf(found) !== before[name]) {
+    const isEdited = found !== undefined && found !== text && digestOf(found) !== before[name];
+    if (isEdited && !name.endsWith(`/${BACKUP_FILE}`)) {
       const lacks =
-        digestOf(text) === before[name] ? "" : `, and lacks ${lacking(found, text, name)}`;
-      note(`hutch: ${path} was edited and is kept${lacks}; delete it to have it written again`);
+        digestOf(text) === before[name]
+          ? ""
+          : `, and lacks ${lacking(found, text, name)}; move it away, run this command again, ` +
+            "and repeat your edits in the new file";
+      note(`hutch: ${path} was edited and is kept${lacks}`);
       if (before[name] !== undefined) written[name] = before[name];
       continue;
     }
-    if (found !== text) writeSecretFile(path, text);
-    if (found !== text || before[name] === undefined) changed.add(name.split("/")[0]!);
+    const wanted = isEdited ? withCurrentAccess(found, text) : text;
+    if (isEdited && found !== wanted)
+      note(`hutch: ${path} gets the current HUTCH_URL and HUTCH_TOKEN, and keeps its other lines`);
+    if (found !== wanted) writeSecretFile(path, wanted);
+    if (found !== wanted || before[name] === undefined) changed.add(name.split("/")[0]!);
     written[name] = digestOf(text);
   }
   return written;
@@ -150,9 +162,7 @@ function retireMachine(
   if (!existsSync(folder)) return;
   if (existsSync(join(folder, BACKUP_FILE))) {
     const target = `${machines[0]!.name}/${BACKUP_FILE}`;
-    const urls = /^HUTCH_URL=.*$/m;
-    const [current] = urls.exec(files.get(target)!)!;
-    const settings = readTextFile(join(folder, BACKUP_FILE)).replace(urls, current);
+    const settings = withCurrentAccess(readTextFile(join(folder, BACKUP_FILE)), files.get(target)!);
     writeSecretFile(join(directory, target), settings);
   }
   const removed = join(directory, OPERATOR, "removed");

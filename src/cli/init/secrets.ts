@@ -5,6 +5,7 @@
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { newSecret } from "../admin/cluster-keys.ts";
+import { digestOfToken } from "../admin/token.ts";
 import { authorityIn, makeTokens } from "../cluster/cluster-security.ts";
 import { readTokenEntries } from "../console/client-security.ts";
 import { readKeyFile, readSecretFile, writeKeyFile } from "../console/key-file.ts";
@@ -27,11 +28,21 @@ const TOKENS = {
 
 export type TokenName = keyof typeof TOKENS;
 
+/** A token of the operator's folder whose digest is not in `tokens.json`. */
+export interface RevokedToken {
+  readonly id: TokenName;
+  readonly roles: readonly string[];
+  /** Another token has its id. */
+  readonly hasSuccessor: boolean;
+}
+
 export interface Secrets {
   readonly issuer: Issuer;
   /** The files that every machine gets, by name. */
   readonly shared: Readonly<Record<string, string>>;
+  /** "" for one that is revoked. */
   readonly tokens: Readonly<Record<TokenName, string>>;
+  readonly revoked: readonly RevokedToken[];
 }
 
 /** The folder appears whole or not at all, so a later run never has to create a missing secret. */
@@ -60,7 +71,7 @@ export function createOperatorFolder(directory: string, plan: Deployment, nowMs:
 export function readSecrets(directory: string, nowMs: number, renewsAuthority: boolean): Secrets {
   const at = (name: string): string => join(directory, OPERATOR, name);
   readKeyFile(at("cluster.keys"));
-  readTokenEntries(at("tokens.json"));
+  const entries = readTokenEntries(at("tokens.json"));
   const stored = Issuer.read(at, nowMs);
   const issuer = renewsAuthority ? stored.renewed() : stored;
   const shared = {
@@ -68,12 +79,18 @@ export function readSecrets(directory: string, nowMs: number, renewsAuthority: b
     "cluster.keys": readSecretFile(at("cluster.keys")),
     "tokens.json": readSecretFile(at("tokens.json")),
   };
-  const token = (name: TokenName): string => readSecretFile(at(`${name}.token`)).trim();
+  const revoked: RevokedToken[] = [];
+  const token = (id: TokenName): string => {
+    const text = readSecretFile(at(`${id}.token`)).trim();
+    if (entries.some(({ sha256 }) => sha256 === digestOfToken(text))) return text;
+    revoked.push({ id, roles: TOKENS[id], hasSuccessor: entries.some((each) => each.id === id) });
+    return "";
+  };
   const tokens = {
     operator: token("operator"),
     app: token("app"),
     metrics: token("metrics"),
     backup: token("backup"),
   };
-  return { issuer, shared, tokens };
+  return { issuer, shared, tokens, revoked };
 }

@@ -60,6 +60,10 @@ const FOUNDING_ROUNDS = 10;
 export const SEEDS_ASKED_MAX = 8;
 /** The founder calls at most this many advertised addresses at once. */
 const CALLED_AT_ONCE_MAX = 64;
+/** After a removal, `hutch init` makes no machine its own seed. */
+const FOUND_AGAIN =
+  ". If these are machines of `hutch init` and all have lost their disks, run `hutch init DIR --found-again`, and " +
+  "install its folders. That begins an empty cluster, so use it only for that loss";
 
 export class Formation {
   private readonly config: NodeConfig;
@@ -206,9 +210,10 @@ export class Formation {
     if (this.isFirstSeed) return addressObjection(this.peers.options, self, first, fresh);
     const reason = `${first}: the first seed has no cluster yet`;
     if (round < FOUNDING_ROUNDS) return reason;
+    const mayBeOfInit = fresh.every(({ id }) => id !== self.id);
     return (
       `${reason}. It founds one only if it is the first of its own seeds too, and all of those respond; ` +
-      "give all nodes one list of seeds, in the same order"
+      `give all nodes one list of seeds, in the same order${mayBeOfInit ? FOUND_AGAIN : ""}`
     );
   }
 
@@ -235,10 +240,12 @@ export class Formation {
   }
 
   async #responds({ id, name, peerAddress }: LayoutMember): Promise<boolean> {
-    const reason = await this.peers.knock(peerAddress, EMPTY_KNOCK, ASK_TIMEOUT_MS).then(
-      ({ hello }) => (hello.nodeId === id ? undefined : "another node responds there"),
-      reasonOf,
-    );
+    const reason = await this.peers
+      .knock(peerAddress, EMPTY_KNOCK, ASK_TIMEOUT_MS)
+      .then(
+        ({ hello }) => (hello.nodeId === id ? undefined : "another node responds there"),
+        reasonOf,
+      );
     if (reason === undefined) return true;
     this.peers.options.logger.warn("join_postponed", {
       node: name,

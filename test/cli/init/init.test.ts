@@ -4,6 +4,7 @@ import { X509Certificate } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createToken, revokeToken } from "../../../src/cli/admin/token.ts";
 import {
   certifyAuthority,
   certifyKey,
@@ -322,6 +323,59 @@ test("a replacement takes the lost machine's place, and the backup moves with it
     true,
   ]);
   expect(changedBy(replace)).toEqual([]);
+});
+
+const S3 = ["BACKUP_PLACE=/var/backups/hutch", "BACKUP_PLACE=s3://mine/hutch"] as const;
+
+test("an edited backup.env gets the new addresses, and keeps its place", () => {
+  run({ machines });
+  edit("a/backup.env", ...S3);
+  const before = files()["a/backup.env"]!;
+  expect(run({ replace: "c", add: "e=10.0.0.5" })).not.toMatch(/delete|move it/);
+  expect(files()["a/backup.env"]).toBe(before.replace("10.0.0.3", "10.0.0.5"));
+  expect(run({})).toMatch(/^machines[^]*changed no file/);
+});
+
+test("the advice for another edited file does not lose the edits", () => {
+  run({ machines });
+  fs.appendFileSync(at("a/hutch.toml"), 'slow-request = "2s"\n');
+  expect(run({})).toContain("a/hutch.toml was edited and is kept\n");
+  expect(run({ redisPort: "6379" })).toContain("and repeat your edits in the new file");
+});
+
+test("a revoked token is named and not handed out, and its successor is", () => {
+  run({ machines });
+  edit("a/backup.env", ...S3);
+  const old = files();
+  const file = at("operator/tokens.json");
+  for (const id of ["backup", "app"]) revokeToken(id, { file });
+  const printed = run({});
+  expect(printed).toMatch(/tokens.json' lacks the token in .*backup.token/);
+  expect(printed).toContain("token create --id app --role read,write");
+  expect(files()["operator/app.env"]).not.toContain(old["operator/app.token"]!.trim());
+  expect(files()["b/tokens.json"]).not.toContain('"backup"');
+
+  const create = (out: string) => createToken({ id: "backup", role: "admin", file, out: at(out) });
+  expect(() => create("operator/backup.token")).toThrow("delete the file if you have revoked");
+  create("other.token");
+  expect(run({})).toContain('Move the file of the new token "backup" to');
+  fs.renameSync(at("other.token"), at("operator/backup.token"));
+  expect(run({ replace: "a", add: "e=10.0.0.5" })).not.toContain("backup.token");
+  expect(files()["b/backup.env"]).toContain(`HUTCH_TOKEN=${files()["operator/backup.token"]}`);
+  expect(files()["b/backup.env"]).toContain(S3[1]);
+});
+
+test("--found-again makes the machines founders, until the next removal", () => {
+  run({ machines });
+  run({ replace: "a", add: "e=10.0.0.5" });
+  expect(run({ foundAgain: true })).toContain("only if no machine has its data");
+  const all = ["10.0.0.2", "10.0.0.3", "10.0.0.5"];
+  expect(["b", "c", "e"].map(seedsOf)).toEqual([all, all, all]);
+  expect(configOf("e").replace).toBe("");
+  expect(changedBy({})).toEqual([]);
+  expect(() => run({ add: "a=10.0.0.7" })).toThrow("a removed machine had it");
+  run({ remove: "c" });
+  expect(["b", "e"].map(seedsOf)).toEqual([["10.0.0.5"], ["10.0.0.2"]]);
 });
 
 test("a sole founder gets the later machines as seeds, also one that a removal has left", () => {
