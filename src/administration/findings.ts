@@ -218,6 +218,7 @@ export interface SelfFacts {
   readonly preset: string;
   readonly isLoopbackOnly: boolean;
   readonly clusterKeys: string[];
+  readonly unknownClusterKey?: string;
   readonly certificates: { readonly setting: string; readonly expiresAtMs: number }[];
   readonly openFiles: { readonly count: number; readonly limit: number } | null;
   readonly lastBackupMs: number;

@@ -26,6 +26,7 @@ export function selfOf(
       preset: config.preset,
       isLoopbackOnly: isLoopback(config.listen.host),
       clusterKeys: [...(peers?.keyNames?.() ?? [])],
+      ...unknownKeyOf(peers?.unknownKeyName?.()),
       certificates: [
         ...certificateOf("tls-cert", ports.certificateExpiresAtMs?.()),
         ...certificateOf("peer-cert", peers?.certificateExpiresAtMs?.()),
@@ -64,4 +65,8 @@ function shownSettings(config: Config): Record<string, string> {
   return Object.fromEntries(
     SETTING_KEYS.map((key) => [settingName(key), withoutSecrets(showValue(key, shown[key]))]),
   );
+}
+
+function unknownKeyOf(name: string | undefined): { readonly unknownClusterKey?: string } {
+  return name === undefined ? {} : { unknownClusterKey: name };
 }

@@ -131,6 +131,8 @@ export interface PeerPorts {
   readonly datagrams: Datagrams;
   /** The names of the current cluster keys, of which the first encrypts. */
   readonly keyNames?: () => readonly string[];
+  /** The name of a cluster key that this node lacks, and with which gossip has recently arrived. */
+  readonly unknownKeyName?: () => string | undefined;
   /** When the current peer certificate expires, in Unix ms. */
   readonly certificateExpiresAtMs?: () => number | undefined;
   /** When the authority that issued it expires, in Unix ms. */

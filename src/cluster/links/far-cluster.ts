@@ -10,7 +10,7 @@
  * The node sends it a greeting every few seconds. It uses one address until that fails, and then the next.
  */
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
-import { messageOf } from "../../base/errors.ts";
+import { attempt, messageOf } from "../../base/errors.ts";
 import { equalBytes, hex, utf8Text } from "../../base/bytes.ts";
 import type { Outbound } from "../../ports/outbound.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
@@ -36,6 +36,7 @@ const GREET_EVERY_MS = 2000;
 const GREET_TIMEOUT_MS = 3000;
 /** An older cluster is asked this often whether it has been upgraded. */
 const ASK_AGAIN_MS = 20_000;
+const DETAIL_LENGTH_MAX = 300;
 
 export type FarState = "waiting" | "down" | "refused" | "up";
 
@@ -217,7 +218,7 @@ export class FarCluster {
       const { status, body } = await this.#whileUp(post);
       if (status === 200) return body;
       if (status === 400 && ask.kind === "touches") return MERGES_TOUCHES.encode(false);
-      throw new FarFailure(`${origin} responds with ${status}${reasonIn(body)}`);
+      throw new FarFailure(`${origin} responds with ${status}${reasonFor(status, origin, body)}`);
     } catch (thrown) {
       // A concurrent request may have switched the address already.
       if (this.#at === at) this.#at = (at + 1) % this.#addresses.length;
@@ -234,8 +235,19 @@ export class FarCluster {
   }
 }
 
+/** The advice of a 401 is for clients, and a node sends its token by another way. */
+function reasonFor(status: number, origin: string, body: Uint8Array): string {
+  if (status !== 401) return detailIn(body);
+  return (
+    ": it wants a valid token; make one there with `hutch token create --role link`, and put the line " +
+    `"${URL.parse(origin)?.host ?? origin} TOKEN" into the link-tokens file of each node that calls it`
+  );
+}
+
 /** Extracts the detail of a problem document, which is untrusted input. */
-function reasonIn(body: Uint8Array): string {
-  const [, detail] = /"detail":"([^"\\]{1,200})/.exec(utf8Text(body) ?? "") ?? [];
-  return detail === undefined ? "" : `: ${detail}`;
+function detailIn(body: Uint8Array): string {
+  const { detail } = Object(attempt(SyntaxError, () => JSON.parse(utf8Text(body) ?? "")));
+  if (typeof detail !== "string") return "";
+  const shown = detail.slice(0, DETAIL_LENGTH_MAX).replaceAll(/\p{Cc}/gu, " ");
+  return `: ${shown}${detail.length > DETAIL_LENGTH_MAX ? "..." : ""}`;
 }

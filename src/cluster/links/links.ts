@@ -226,8 +226,8 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     }
     const why =
       far.why ||
-      'both sides hold keys, or tombstones that are not garbage-collected yet; with "merge": true each gets ' +
-        "the other side's keys and tombstones";
+      "both sides hold keys, or tombstones that are not garbage-collected yet; with `hutch link --merge`, " +
+        `or "merge": true in a request, each gets the other side's keys and tombstones`;
     throw new HutchError("link-conflict", `Cannot link bucket "${bucketName}" to ${link}: ${why}`);
   }
 

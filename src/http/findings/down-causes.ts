@@ -17,6 +17,7 @@ interface Sighting {
   readonly name: string;
   readonly address: string;
   readonly outcome: string;
+  readonly observer: CheckedNode;
 }
 
 interface Cause {
@@ -24,7 +25,7 @@ interface Cause {
   /** Another node may have taken over the address of one that is lost. */
   readonly mayBeLost?: true;
   /** @param nodes their names and addresses */
-  readonly advice: (nodes: string) => string;
+  readonly advice: (nodes: string, seen: readonly Sighting[]) => string;
 }
 
 const having =
@@ -42,6 +43,16 @@ const CAUSES: readonly Cause[] = [
     advice: (nodes) =>
       `No other machine can reach ${nodes}, because that address stands for the caller's own. ` +
       `For each such node, ${SET_ADVERTISE}`,
+  },
+  {
+    // The member still accepts the observer's key, so its port responds as usual.
+    fits: ({ outcome, observer }) =>
+      outcome === "member" && observer.unknownClusterKey !== undefined,
+    advice: (nodes, seen) =>
+      `TCP reaches ${nodes}, but gossip arrives with the cluster key ` +
+      `${listed(seen.map(({ observer }) => observer.unknownClusterKey!))}, which is not installed on ` +
+      `${listed(seen.map(({ observer }) => observer.name))}. ` +
+      "Copy the `cluster-key-file` that has this key to every node, and send SIGHUP to each.",
   },
   {
     fits: having("member"),
@@ -118,7 +129,8 @@ export function uncallableRemedy(
     ({ name, outcome }) => names.has(name) && outcome !== "member",
   );
   const cause = CAUSES.find(({ fits }) => sightings.some(fits));
-  return cause?.advice(namesAndAddresses(sightings.filter(cause.fits)));
+  const seen = sightings.filter((each) => cause?.fits(each));
+  return cause?.advice(namesAndAddresses(seen), seen);
 }
 
 export function downRemedy(
@@ -134,7 +146,7 @@ export function downRemedy(
     const seen = sightings.filter((each) => unexplained.has(each.id) && fits(each));
     if (seen.length === 0) continue;
     for (const { id } of seen) unexplained.delete(id);
-    sentences.push(advice(namesAndAddresses(seen)));
+    sentences.push(advice(namesAndAddresses(seen), seen));
     isAnyRunning ||= mayBeLost === undefined;
   }
   if (unexplained.size > 0)
@@ -150,9 +162,9 @@ export function downRemedy(
 }
 
 function sightingsIn(checked: readonly CheckedNode[]): Sighting[] {
-  return checked.flatMap(({ knocks = [] }) =>
-    knocks.flatMap(({ member, address, outcome }) =>
-      member ? { ...member, address, outcome } : [],
+  return checked.flatMap((observer) =>
+    (observer.knocks ?? []).flatMap(({ member, address, outcome }) =>
+      member ? { ...member, address, outcome, observer } : [],
     ),
   );
 }

@@ -34,6 +34,10 @@ export const NODE_FACTS = z.object({
     .optional()
     .describe("what all nodes should have alike, in the form in which it is compared"),
   clusterKeys: z.array(z.string()).describe("names of the keys; the first one encrypts"),
+  unknownClusterKey: z
+    .string()
+    .optional()
+    .describe("the name of a key that the node lacks, and with which gossip has recently arrived"),
   certificates: z.array(z.object({ setting: z.string(), expiresAtMs: z.number() })),
   memoryShortage: z
     .object({ heldBytes: z.number(), limitBytes: z.number() })

@@ -102,7 +102,7 @@ test.concurrent("a link that is refused fails, and leaves both clusters as they 
   await us.setBucket("failing", { conflicts: "lww" });
   expectFailure(await link("failing", eu, eu.url), "it is this cluster");
   for (const store of [eu, us]) await store.put("failing/key", "own");
-  expectFailure(await link("failing", eu, us.url), "both sides hold keys");
+  expectFailure(await link("failing", eu, us.url), /both sides hold keys.*`hutch link --merge`/s);
   for (const store of [eu, us]) expect(await linksOf(store, "failing")).toEqual([]);
 });
 
@@ -110,6 +110,9 @@ test.concurrent("a link that is not up fails, but stays and comes up later", asy
   const how = { refusesLinks: true };
   const run = await link("later", eu, proxyTo(us, how), "--follow");
   expectFailure(run, /configured but not up.*read-only.*is down.*401.*link-tokens/s);
+  expect(run.stderr).toMatch(
+    /--role link`, and put the line "[\w.]+:\d+ TOKEN" into the link-tokens/,
+  );
   expect(run.stderr).not.toContain("is linked");
   how.refusesLinks = false;
   await eventually(() => eu.put("later/order", "paid", { "X-Consistency": "EACH_QUORUM" }));

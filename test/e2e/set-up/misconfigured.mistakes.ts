@@ -1,5 +1,6 @@
 /** Members that run with a wrong network or a wrong setting. */
 import { expect } from "bun:test";
+import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { advised, diagnosis, expectNothingFound, settingsIn, succeeds } from "./doctor.ts";
 import type { Machine, Settings } from "./machine.ts";
@@ -61,6 +62,29 @@ export const MISTAKES: readonly Mistake[] = [
     async run(site) {
       const [right, wrong] = [await keyFile(site, "right"), await keyFile(site, "wrong")];
       await refusedMember(site, right, wrong, /same keys in `cluster-key-file`/);
+    },
+  },
+  {
+    title: "one node uses a new cluster key before the others have it",
+    async run(site) {
+      const right = await keyFile(site, "right");
+      const machines = await site.cluster(3, right);
+      const [n1, n2, n3] = machines;
+      await site.write(n1!);
+      const [shared, file] = [right["cluster-key-file"], join(site.directory, "early")];
+      copyFileSync(shared, file);
+      const { stdout } = await n3!.hutch(["keys", "install", "--file", file]);
+      const name = stdout.trim().split(" ").at(-1)!;
+      await succeeds(n3!, ["keys", "use", name, "--file", file]);
+      await n3!.stop();
+      n3!.launch({ "cluster-key-file": file });
+      await expectCause(
+        n1!,
+        new RegExp(`cluster key ${name}, which is not installed on n(?!.*UDP)`),
+      );
+      copyFileSync(file, shared);
+      for (const machine of [n1!, n2!]) machine.process.signal("SIGHUP");
+      await site.expectOneCluster(machines);
     },
   },
   {

@@ -13,9 +13,9 @@
  * their counters differ. No nonce is thus used twice with a key, which is all that GCM requires.
  *
  * An incoming datagram is checked in this order: length and version, key, tag, time (30 s either way), replay window. A
- * datagram that fails is counted under its reason and dropped. It leaves no state and causes no response that could be
- * reflected at a third party. The cheap checks come first, so an attacker's datagram costs at most one decryption, 2
- * us.
+ * datagram that fails is counted under its reason and dropped. It leaves only the name of an unknown key, for
+ * advice, and causes no response that could be reflected at a third party. The cheap checks come first, so an
+ * attacker's datagram costs at most one decryption, 2 us.
  *
  * Purely random nonces would be safe for only 2^32 messages, and a counter from 0 would repeat when two starts draw the
  * same number.
@@ -23,7 +23,7 @@
 import { assert } from "../../../base/assert.ts";
 import { readU32 } from "../../../base/encoding/byte-reader.ts";
 import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
-import { concatBytes, utf8 } from "../../../base/bytes.ts";
+import { concatBytes, hex, utf8 } from "../../../base/bytes.ts";
 import { Counter, type Metrics } from "../../../base/telemetry/metrics.ts";
 import { type Cipher, SEAL_NONCE_BYTES, SEAL_TAG_BYTES } from "../../../ports/cipher.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -54,6 +54,8 @@ export const SECONDS_APART_MAX = 30;
  * The time until a sender's newest datagram has expired: its clock may be 30 s ahead, and a datagram is valid for 30 s.
  */
 const SILENT_MS = (2 * SECONDS_APART_MAX + 1) * 1000;
+/** An unknown key is reported for this long after its last datagram. */
+const UNKNOWN_KEY_MS = 60_000;
 const COUNTS_PER_MS = 1024;
 /**
  * The conventional limit for the datagrams that all nodes together encrypt with one key. A node counts those that it
@@ -96,6 +98,7 @@ export class SealedDatagrams implements Datagrams {
   /** The uses of the current encryption key, since this node began to use it. */
   #uses = 0;
   #usedKey: ClusterKey | undefined;
+  #unknownKey = { name: "", untilMs: -Infinity };
 
   constructor(inner: Datagrams, parts: SealParts) {
     this.#inner = inner;
@@ -107,6 +110,13 @@ export class SealedDatagrams implements Datagrams {
 
   get counters(): Readonly<DatagramCounters> {
     return this.#inner.counters;
+  }
+
+  /** The name of a key that a recent datagram has named, and that this node still lacks. */
+  get unknownKeyName(): string | undefined {
+    const { ring, clock } = this.#parts;
+    const { name, untilMs } = this.#unknownKey;
+    return clock.monoMs() < untilMs && !ring.names.includes(name) ? name : undefined;
   }
 
   send(to: PeerAddress, bytes: Uint8Array): void {
@@ -155,7 +165,11 @@ export class SealedDatagrams implements Datagrams {
     if (bytes[0] !== VERSION) return "plain";
     if (bytes.length < ENVELOPE_BYTES || bytes.length > DATAGRAM_BYTES_MAX) return "malformed";
     const key = this.#parts.ring.find(readU32(bytes, 1));
-    if (key === undefined) return "unknown-key";
+    if (key === undefined) {
+      const untilMs = this.#parts.clock.monoMs() + UNKNOWN_KEY_MS;
+      this.#unknownKey = { name: hex(bytes.subarray(1, NONCE_OFFSET)), untilMs };
+      return "unknown-key";
+    }
     const nonce = bytes.subarray(NONCE_OFFSET, SEALED_OFFSET);
     const sealed = bytes.subarray(SEALED_OFFSET);
     const { cipher, clock } = this.#parts;

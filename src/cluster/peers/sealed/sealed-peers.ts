@@ -15,6 +15,7 @@ export function sealPeers(
   return {
     transport: sealedTransport,
     datagrams: sealedDatagrams,
+    unknownKeyName: () => sealedDatagrams.unknownKeyName,
     defineMetrics: (metrics) => {
       defineMetrics?.(metrics);
       sealedTransport.defineMetrics(metrics);
