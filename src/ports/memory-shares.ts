@@ -1,6 +1,7 @@
 /**
  * The shares of the memory limit for everything that a node caches. Writes are refused above 80 % of the limit, so
- * full caches must leave room below that for the runtime, the memtables and the requests.
+ * full caches must leave room below that for the runtime, the memtables and the requests. The limit also bounds one
+ * record, which a write or a restore holds as a whole.
  */
 import type { MemoryPressure } from "./memory.ts";
 
@@ -50,4 +51,22 @@ export function blockShareBytes(
     settings.blockCacheBytes,
     cacheShareBytes(memory, "blocks", Infinity) + spareBytes,
   );
+}
+
+/** A node without data and without requests. */
+const IDLE_BYTES = 96 * 1024 * 1024;
+/** The line itself, and the eight copies that it reserves (`http/request/body-room.ts`). */
+const LINE_COPIES = 9;
+/** However small the limit is, a value of the default size is only ever told to wait. */
+const LINE_BYTES_MIN = 4 * 1024 * 1024;
+
+/** The longest line of a restore or an import for which even an idle node has room. */
+export function lineBytesMax(memory: MemoryPressure | undefined): number {
+  const roomBytes = 0.8 * (memory?.limitBytes ?? Infinity) - IDLE_BYTES;
+  return Math.max(LINE_BYTES_MIN, Math.floor(roomBytes / LINE_COPIES));
+}
+
+/** The most that writes may put into one key. Base64 adds a third to its line, and the rest is for a node in use. */
+export function keyValuesBytesMax(memory: MemoryPressure | undefined): number {
+  return Math.floor(lineBytesMax(memory) / 2);
 }

@@ -12,6 +12,7 @@ import { MACHINES_MAX } from "../../../src/cli/init/machines.ts";
 import { FILE_BYTES_MAX } from "../../../src/cli/keys/import-folder.ts";
 import { CORES_MAX } from "../../../src/cli/serve/core-folders.ts";
 import { DECODED_BYTES_MAX } from "../../../src/client/values/content-encoding.ts";
+import { keyValuesBytesMax } from "../../../src/ports/memory-shares.ts";
 import { SMALL_REWRITE_BYTES_MAX } from "../../../src/quorum/large-rewrite.ts";
 import { REWRITING_BYTES_MAX, SLOTLESS_REWRITES_MAX } from "../../../src/quorum/rewrite-budget.ts";
 import * as lease from "../../../src/client/operations/lease.ts";
@@ -105,6 +106,8 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["metadata of a value, names included", size(http.metadataBytesMax), problem("metadata-too-large")],
     ["siblings of a key", `${bucket.siblingsMax}; up to ${count(properties.SIBLINGS_MAX_MAX)} with the property \`siblingsMax\``, problem("too-many-siblings")],
     ["all siblings of a key together, without large values", size(storage.VALUE_BYTES_MAX), problem("too-many-siblings")],
+    ["the same, or one whole value, under a low `memory-limit`", [256, 512, 1024].map((mib) => `${Math.floor(keyValuesBytesMax({ isOver: false, limitBytes: mib * 2 ** 20 }) / 2 ** 20)} MiB at ${size(mib * 2 ** 20)}`).join(", "), `${problem("too-many-siblings")}, or ${TOO_LARGE}`],
+    ["a line of a restore or an import", "twice that", "the key fails with `value-too-large`, and the others continue"],
     ["TTL", `at least ${duration(headers.TTL_MS_MIN)}, in whole milliseconds, and ends before the year 10000`, problem("bad-ttl")],
     ["changes in one `PATCH`", count(CHANGES_MAX), TOO_LARGE],
     ["counters, members and fields of one CRDT", count(PARTS_MAX), TOO_LARGE],

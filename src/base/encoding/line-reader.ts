@@ -7,9 +7,12 @@ const NEWLINE = 0x0a;
 export class LineReader {
   readonly #chunks: AsyncIterator<Uint8Array>;
   readonly #lineBytesMax: number;
+  readonly #tooLong: (() => HutchError) | undefined;
   #rest: Uint8Array = EMPTY_BYTES;
 
-  constructor(chunks: AsyncIterable<Uint8Array>, lineBytesMax: number) {
+  /** @param tooLong the error for a longer line, if the caller knows the reason of the maximum */
+  constructor(chunks: AsyncIterable<Uint8Array>, lineBytesMax: number, tooLong?: () => HutchError) {
+    this.#tooLong = tooLong;
     this.#chunks = chunks[Symbol.asyncIterator]();
     this.#lineBytesMax = lineBytesMax;
   }
@@ -26,9 +29,12 @@ export class LineReader {
       const piece = this.#take(end === 0 ? this.#rest.length : end);
       bytes += piece.length;
       if (bytes > this.#lineBytesMax)
-        throw new HutchError(
-          "value-too-large",
-          `Cannot read the line: it has more than ${this.#lineBytesMax} bytes`,
+        throw (
+          this.#tooLong?.() ??
+          new HutchError(
+            "value-too-large",
+            `Cannot read the line: it has more than ${this.#lineBytesMax} bytes`,
+          )
         );
       if (end > 0) return pieces.length === 0 ? piece : joinBytes([...pieces, piece]);
       pieces.push(piece);

@@ -82,7 +82,13 @@ export const backupRoutes: readonly Route[] = [
       isOptional: true,
     },
     answers: { 200: "the number of keys with each outcome, and the lines that failed" },
-    problems: ["bad-bucket", "body-timeout", "unsupported-media-type", "not-implemented"],
+    problems: [
+      "bad-bucket",
+      "body-timeout",
+      "value-too-large",
+      "unsupported-media-type",
+      "not-implemented",
+    ],
     handle: restoreKeys,
   },
 ];
@@ -164,7 +170,10 @@ class Restore {
   async run(): Promise<void> {
     const exchange = this.#exchange;
     const { bodies, room, limits, turns } = exchange.services;
-    await using reader = new LineReader(bodies.chunks(exchange), LINE_BYTES_MAX);
+    await using reader =
+      room.recordBytesMax < LINE_BYTES_MAX
+        ? new LineReader(bodies.chunks(exchange), room.recordBytesMax, () => room.tooLarge())
+        : new LineReader(bodies.chunks(exchange), LINE_BYTES_MAX);
     const lanes = new KeyLanes(limits.concurrentWritesMax, exchange);
     const takesPages = this.#backups.takesPages(this.#bucket);
     const slice = turns.begin();

@@ -280,6 +280,11 @@ class Import {
         if (slice.isOver) await slice.next();
         for (const row of rows) {
           if (slice.isOver) await slice.next();
+          if (row.json.length > room.recordBytesMax) {
+            this.#idempotency.begin(row);
+            this.#fail(row, room.tooLarge(), undefined);
+            continue;
+          }
           await room.untilThereIs(row.json.length);
           exchange.requireCaller();
           exchange.requireAllowed();

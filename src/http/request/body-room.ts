@@ -7,6 +7,7 @@
  */
 import { HutchError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { lineBytesMax } from "../../ports/memory-shares.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
 import type { RequestContext } from "./request-context.ts";
 
@@ -27,6 +28,8 @@ const LOOK_MS = 50;
 export const WAIT_MS_MAX = 10_000;
 
 export class BodyRoom {
+  /** No wait makes room for a longer record of a stream. */
+  readonly recordBytesMax: number;
   readonly #memory: MemoryPressure | undefined;
   readonly #clock: Clock;
   #takenBytes = 0;
@@ -40,6 +43,7 @@ export class BodyRoom {
   constructor(clock: Clock, memory: MemoryPressure | undefined) {
     this.#clock = clock;
     this.#memory = memory;
+    this.recordBytesMax = lineBytesMax(memory);
   }
 
   /**
@@ -117,9 +121,18 @@ export class BodyRoom {
   async untilThereIs(recordBytes: number): Promise<void> {
     const dueMs = this.#clock.monoMs() + WAIT_MS_MAX;
     while (recordBytes > SMALL_BYTES_MAX && !this.#has(recordBytes * JSON_COPIES)) {
-      if (this.#clock.monoMs() >= dueMs) throw noRoom();
+      if (this.#clock.monoMs() >= dueMs) throw noRoom(`a record of ${recordBytes} bytes`);
       await this.#clock.sleep(LOOK_MS);
     }
+  }
+
+  /** The refusal of a record above `recordBytesMax`. */
+  tooLarge(): HutchError {
+    return new HutchError(
+      "value-too-large",
+      `Cannot take the record: the node's memory-limit allows a line of ${this.recordBytesMax} bytes; ` +
+        "raise that setting to 120 MiB plus 12 times the length of the line",
+    );
   }
 
   /** Call this right after `untilThereIs`, and pass the result to `release` once the record is written. */
@@ -153,6 +166,6 @@ export class BodyRoom {
 function noRoom(what = "the body"): HutchError {
   return new HutchError(
     "overloaded",
-    `Cannot take ${what}: the node has no memory left for one of this size`,
+    `Cannot take ${what}: the node has no memory left for one of this size; try again, or raise memory-limit`,
   );
 }

@@ -1,7 +1,7 @@
 /** A node with little memory refuses large bodies before they fill it, through whichever door they come. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { type NodeProcess, hutch, withNode } from "../../harness/node-process.ts";
+import { type NodeProcess, hutch, withDirectory, withNode } from "../../harness/node-process.ts";
 import { until } from "../../harness/until.ts";
 
 setDefaultTimeout(120_000);
@@ -122,6 +122,74 @@ test("a cache returns the memory of expired entries to the system", async () => 
     ["--memory-limit", "450MiB"],
   );
 });
+
+const MIB = 1024 * 1024;
+
+/** Adds siblings of control characters, which a backup spells in six bytes each. Returns the refusal, if any. */
+async function addSiblings(node: NodeProcess, key: string, count: number): Promise<string> {
+  expect(await put(`${node.url}/v1/buckets/b`, '{"blindPut":"sibling"}')).toBe(200);
+  for (let at = 0; at < count; at++) {
+    const send = () =>
+      fetch(node.key("b", key), { method: "PUT", body: `${at}`.padEnd(MIB, "\0") });
+    const response = await until("the node has room", send, ({ status }) => status !== 503);
+    if (!response.ok) return response.text();
+  }
+  return "";
+}
+
+test("siblings stay within the memory limit, and a node restores those that it has accepted", () =>
+  withDirectory(async (place) => {
+    await withNode(async (node) => {
+      let heldMax = 0;
+      const look = setInterval(() => (heldMax = Math.max(heldMax, heldBy(node.child.pid))), 5);
+      const refusal = await addSiblings(node, "k", 38).finally(() => clearInterval(look));
+      expect(heldMax).toBeLessThan(LIMIT_MIB);
+      expect(JSON.parse(refusal)).toMatchObject({
+        code: "too-many-siblings",
+        key: "k",
+        siblings: 7,
+      });
+      expect(refusal).toContain("memory-limit");
+      expect((await hutch(["snapshot", "save", place, "--url", node.url])).exitCode).toBe(0);
+      const limit = '{"strong":true,"valueBytesMax":16777216}';
+      expect(await put(`${node.url}/v1/buckets/s`, limit)).toBe(200);
+      const send = () => put(node.key("s", "k"), "v".repeat(7 * MIB));
+      expect(await until("the node has room", send, (status) => status !== 503)).toBe(413);
+    }, LIMITED);
+    await withNode(async (node) => {
+      const { stdout } = await hutch(["snapshot", "restore", place, "--yes", "--url", node.url]);
+      expect(stdout).toBe("restored 1 key\n");
+      const { siblings } = await (await fetch(node.key("b", "k"))).json();
+      const sent = [0, 1, 2, 3, 4, 5].map((at) => Bun.hash(`${at}`.padEnd(MIB, "\0")));
+      expect(new Set(siblings.map(({ value }) => Bun.hash(value)))).toEqual(new Set(sent));
+    }, LIMITED);
+  }));
+
+test("a key that can never fit fails at once, and the others are restored and imported", () =>
+  withDirectory(async (place) => {
+    await withNode(async (node) => {
+      expect(await addSiblings(node, "big", 4)).toBe("");
+      for (const key of ["a", "z"]) expect(await put(node.key("b", key), "v")).toBe(204);
+      expect((await hutch(["snapshot", "save", place, "--url", node.url])).exitCode).toBe(0);
+    });
+    await withNode(
+      async ({ url }) => {
+        const run = await hutch(["snapshot", "restore", place, "--yes", "--url", url]);
+        expect([run.exitCode, run.stdout]).toEqual([78, "restored 2 keys\n"]);
+        expect(run.stderr).toMatch(/key "big": .*memory-limit/);
+        expect(run.stderr).not.toContain("trying again");
+        const values = { big: "v".repeat(5 * MIB), small: "v" };
+        const lines = Object.entries(values).map(([key, value]) => JSON.stringify({ key, value }));
+        const headers = { "Content-Type": "application/x-ndjson" };
+        const request = { method: "POST", headers, body: lines.join("\n") };
+        expect(await (await fetch(`${url}/v1/import/c`, request)).json()).toMatchObject({
+          imported: 1,
+          errors: [{ key: "big", detail: expect.stringContaining("memory-limit") }],
+        });
+      },
+      ["--memory-limit", "170MiB"],
+    );
+  }));
 
 test("doctor names a lasting lack of memory", async () => {
   await withNode(

@@ -20,6 +20,7 @@ import { Report, addCounts } from "../../transfer/report.ts";
 import { type KeyRange, hasAllKeys, matches } from "../../transfer/selection.ts";
 import { WITNESSES_MAX, type Witness, Witnesses } from "../../transfer/witnesses.ts";
 import { isOfCluster } from "../save/bucket-writer.ts";
+import { LONG_LINE_BYTES, shortened } from "./long-line.ts";
 import type { Preview } from "./restore-preview.ts";
 import { RestoreRoute } from "./restore-route.ts";
 import { type TimeCounts, heldKeysIn, keysToRollBack } from "./rollback.ts";
@@ -149,11 +150,14 @@ export class BucketRestore implements Sink<RestoreLine> {
     const keys = isJoined
       ? keysToRollBack(this.#selected(this.#keys.sorted(), 0), held, rollback)
       : this.#selected(this.#keys, await this.#resume());
-    for await (const { line, large } of keys) {
-      const [index, isAlone] = [this.#readCount - 1, large.length > 0];
+    for await (const { line: saved, large } of keys) {
+      const isLong = saved.length > LONG_LINE_BYTES;
+      const line = isLong ? shortened(saved) : saved;
+      const [index, isForAnyNode] = [this.#readCount - 1, large.length === 0];
+      const isAlone = isLong || !isForAnyNode;
       // A line is a view, and a few selected ones must not keep all buffers of the file alive.
       const own = isJoined || !hasAllKeys(ranges) ? new Uint8Array(line) : line;
-      yield [{ line: own, large, index, bytes: line.length, isAlone, isForAnyNode: !isAlone }];
+      yield [{ line: own, large, index, bytes: line.length, isAlone, isForAnyNode }];
     }
   }
 

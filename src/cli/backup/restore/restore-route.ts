@@ -1,6 +1,10 @@
 /** The requests to a node's `POST /v1/restore/{bucket}`: a page of saved keys, or one key with its large values. */
 
-import type { RestoreAnswer, RestoreRequest } from "../../../administration/restore.ts";
+import {
+  type RestoreAnswer,
+  type RestoreRequest,
+  noCounts,
+} from "../../../administration/restore.ts";
 import { joinBytes } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { Client } from "../../../client/client.ts";
@@ -25,7 +29,19 @@ export class RestoreRoute {
     this.#request = request;
   }
 
-  send(client: Client, keys: readonly SavedKey[]): Promise<RestoreAnswer> {
+  /** A node ends a request at a line that it can never hold. Such a line is sent alone, so only its key fails. */
+  async send(client: Client, keys: readonly SavedKey[]): Promise<RestoreAnswer> {
+    try {
+      return await this.#send(client, keys);
+    } catch (error) {
+      const isTooLarge = error instanceof HutchError && error.code === "value-too-large";
+      if (!isTooLarge || keys.length > 1) throw error;
+      const detail = `${error.message} (the line has ${keys[0]!.line.length} bytes)`;
+      return { counts: noCounts(), errors: [{ line: 1, code: error.code, detail }] };
+    }
+  }
+
+  #send(client: Client, keys: readonly SavedKey[]): Promise<RestoreAnswer> {
     if (keys[0]!.large.length > 0) return this.#sendLarge(keys[0]!);
     const lines = joinBytes(keys.map(({ line }) => line));
     return this.#post(lines, this.#request.isDryRun ? DRY_RUN : {}, client);

@@ -21,6 +21,7 @@ import { Replication } from "./replication.ts";
 import { IMPORT_MS_MAX } from "../request/imported-write.ts";
 import type { PendingWrite } from "../request/pending-write.ts";
 import { isDeletion } from "../../local/node/disk-reserve.ts";
+import { valueBytesOf } from "../../local/replica/record-room.ts";
 import { isHealing } from "../../local/replica/replica-rules.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 
@@ -185,12 +186,6 @@ function knowLinks({ view, cluster }: NodeParts, owners: readonly NodeId[]): boo
   return owners.every(
     (owner) => owner === view.self || !view.isUp(owner) || has(cluster.versions.of(owner), "links"),
   );
-}
-
-function valueBytesOf(record: Record): number {
-  let bytes = 0;
-  for (const { values } of record) for (const { payload } of values) bytes += payload.value.length;
-  return bytes;
 }
 
 /** A request that only carries the consistency level of an import. No version is assigned for it. */

@@ -37,6 +37,7 @@ import { payloadOf } from "../../local/replica/write-decision.ts";
 import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
 import type { Sessions } from "../request/sessions.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
+import { expectRestorable } from "../../local/replica/record-room.ts";
 import { ExactWrites, madeBy } from "../request/exact-write.ts";
 import type { Basis, Lead, Leader, LedKey, Proposal, Stored } from "./leader.ts";
 import { isOverdue, notDecidedInTime } from "./leader-route.ts";
@@ -45,7 +46,7 @@ import type { StrongReads } from "./strong-reads.ts";
 import { type StrongCopy, encodedSingle } from "./strong-copy.ts";
 import type { RetryArchive } from "./retry-archive.ts";
 
-type NodeParts = NodeWith<"clock" | "logger" | "store" | "data" | "work" | "nowMs">;
+type NodeParts = NodeWith<"clock" | "logger" | "store" | "data" | "work" | "ports" | "nowMs">;
 
 /** The maximum number of rounds for a write whose reason for rejection has disappeared a moment later. */
 const ROUNDS_MAX = 5;
@@ -155,6 +156,9 @@ export class StrongWrites {
     if (change === undefined)
       return { kind: "unchanged", proposal: held && leader.confirm(basis, held), result };
     if (change.kind === "put") this.node.store.expectRoomFor("put");
+    // A restore has shown that its value fits.
+    if (write.savedHlc === undefined && change.value.length > (held?.payload.value.length ?? 0))
+      expectRestorable(this.node.ports.memory, change.value.length, 1);
     const proposal = leader.propose(basis, this.exact.payloadOf(write, change, held), (counter) =>
       markFor(counter, write.request, change, retries),
     );

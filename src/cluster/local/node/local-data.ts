@@ -6,6 +6,7 @@ import { type Actor, makeActor } from "../../../causality/actor.ts";
 import { ContextTokens } from "../../../causality/context-token.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Logger } from "../../../ports/logger.ts";
+import type { MemoryPressure } from "../../../ports/memory.ts";
 import { type Store, originIdOf } from "../../../storage/store.ts";
 import type { Peers, StatusReply } from "../../peers/peer-messages.ts";
 import { FLOORS } from "../buckets/bucket-floors.ts";
@@ -41,7 +42,10 @@ interface Parts {
   readonly logger: Logger;
   readonly store: Store;
   readonly peers: Peers;
-  readonly ports: { readonly directory: NodeDirectory };
+  readonly ports: {
+    readonly directory: NodeDirectory;
+    readonly memory?: MemoryPressure | undefined;
+  };
   readonly time: { readonly trusted: TrustedClock; readonly horizon: Horizon };
   readonly buckets: LocalBuckets;
   readonly cluster: { readonly views: ViewHolder; readonly claims: Claims };
@@ -76,7 +80,7 @@ export class LocalData {
 
   constructor(parts: Parts) {
     const { config, clock, logger, store, peers, time, buckets } = parts;
-    const { directory } = parts.ports;
+    const { directory, memory } = parts.ports;
     const { sweepPageHints } = parts.parameters;
     const { views } = parts.cluster;
     const { nodeId, incarnation, clusterId, clusterSecret } = directory.identity;
@@ -90,7 +94,7 @@ export class LocalData {
     // A standalone node need not change its incarnation, because no other node knows it.
     const nextActor = peers === NO_PEERS ? undefined : () => this.#nextActor();
     const name = new ReplicaName(makeActor(nodeId, incarnation), nextActor, logger);
-    const limits = { driftMaxMs: config.driftMaxMs, horizon: time.horizon };
+    const limits = { driftMaxMs: config.driftMaxMs, horizon: time.horizon, memory };
     const replica = new Replica(writer, name, this.answers, limits, { logger, clock });
     this.replica = replica;
     this.hints = new HintStore(store, config, time.trusted.asClock(), logger, sweepPageHints);

@@ -42,6 +42,7 @@ import {
 import { entryOf, knowsAll, merge, valueCount } from "../../../causality/siblings.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Logger } from "../../../ports/logger.ts";
+import type { MemoryPressure } from "../../../ports/memory.ts";
 import { RepeatedWarnings } from "../../../ports/minute-log.ts";
 import type { WriteRequest } from "../../../quorum/operation.ts";
 import type { StoreRead, Store } from "../../../storage/store.ts";
@@ -64,6 +65,7 @@ import { decideChange } from "./change-decision.ts";
 import { TurnWork } from "../../../redis/limits/turn-work.ts";
 import { datedByRead, runCommand } from "./command-write.ts";
 import { LargeCollections, collectionBytes } from "./large-collections.ts";
+import { collectForMerge, expectMemoryFor } from "./record-room.ts";
 import type { WritePlan, RecordWriter } from "./record-writer.ts";
 import {
   changeNotHere,
@@ -138,6 +140,7 @@ export interface ReplicaLimits {
   readonly driftMaxMs: number;
   /** All replicas know of a removal before `settledMs`. */
   readonly horizon: { settledMs(nowMs: number): number };
+  readonly memory: MemoryPressure | undefined;
 }
 
 export class Replica {
@@ -230,6 +233,7 @@ export class Replica {
     const count = siblingCount(decision.after);
     if (count > properties.siblingsMax && count > siblingCount(before))
       return this.refuse(this.tooManySiblings(place, before, nowMs), stored);
+    expectMemoryFor(this.limits.memory, before, decision.after, request.value.length);
     if (count === SIBLINGS_WARN)
       this.warnings.warn("many_siblings", { bucket: place.bucket.name, siblings: count });
     return this.carryOut(place, request, decision, setting, retryKey, plan, stored);
@@ -275,6 +279,7 @@ export class Replica {
     const setting = this.settingOf(before, place, undefined, nowMs, this.name.actor);
     const dated = datedByRead(setting, this.datingFloorHlc, plan.readAgeMs);
     const decision = decideWrite(before, change, dated);
+    expectMemoryFor(this.limits.memory, before, decision.after, change.value.length);
     const write = this.carryOut(place, change, decision, setting, undefined, plan, stored);
     return write.kind === "minted" ? { ...write, result } : write;
   }
@@ -501,6 +506,7 @@ export class Replica {
     this.witness(incoming, options.isFromPeer === true);
     const stored = this.storedFor(place, options);
     const { encoded, side } = options;
+    collectForMerge(this.limits.memory, (stored?.value.length ?? 0) + (encoded?.length ?? 0));
     // In the common case the incoming bytes replace the stored ones. No stored state makes a harmless state suspect.
     const isNewer =
       stored !== undefined && encoded !== undefined && supersedes(encoded, stored.value);

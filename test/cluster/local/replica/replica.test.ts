@@ -7,6 +7,7 @@ import { hlcOfWallMs, wallMsOfHlc } from "../../../../src/causality/hlc.ts";
 import { tombstone } from "../../../../src/causality/payload.ts";
 import { OneNode, codeOf, errorOf, valuesOf } from "../../../harness/parts/one-node.ts";
 import type { Condition } from "../../../../src/quorum/operation.ts";
+import { SimCluster } from "../../../../src/simulator/cluster.ts";
 
 const SECOND = 1000;
 const STRANGER = joinActor("ffeeddccbbaa9988", 1);
@@ -431,4 +432,21 @@ test("every incarnation has its own entry, and two hundred of them stay within t
   await node.put("k", "last");
   expect(await node.values("k")).toEqual(["last"]);
   expect((await node.get("k")).context.length).toBeLessThan(4000);
+});
+
+test("a write needs memory for the siblings that it keeps, and none for those that it replaces", () => {
+  const MIB = 1024 * 1024;
+  let roomBytes = Infinity;
+  const memory = { isOver: false, hasRoomFor: (bytes: number) => bytes <= roomBytes };
+  const cluster = new SimCluster("siblings", { nodes: 1, ports: () => ({ memory }) }).form();
+  const put = (path: string, body: string, headers = {}) =>
+    cluster.request(0, path, { method: "PUT", body, headers });
+  put("/v1/buckets/b", '{"blindPut":"sibling"}');
+  for (const letter of "abc") expect(put("/v1/kv/b/k", letter.repeat(MIB)).status).toBe(204);
+  const context = cluster.request(0, "/v1/kv/b/k").headers.get("X-Causal-Context");
+  roomBytes = 8 * MIB;
+  const { status, text } = put("/v1/kv/b/k", "small");
+  expect([status, text]).toEqual([503, expect.stringContaining("memory-limit")]);
+  expect(put("/v1/kv/b/k", "resolved", { "X-Causal-Context": context }).status).toBe(204);
+  expect(cluster.request(0, "/v1/kv/b/k").text).toBe("resolved");
 });
