@@ -97,9 +97,8 @@ export const RUN_COMMANDS: Commands = {
       .command("init <DIR>")
       .summary("write the files for a secured cluster on several machines")
       .description(
-        "Writes a folder for each machine, with its configuration, certificate, systemd units and " +
-          "install script, and one for the operator, with the authority and the tokens. A later " +
-          "run updates the folders, and keeps all secrets and edited files.",
+        "Writes a folder to install on each machine, and one with the operator's secrets. A later " +
+          "run updates the folders, and keeps all secrets and edits.",
       )
       .option(
         "--machines <NAME=ADDRESS,...>",
@@ -115,7 +114,7 @@ export const RUN_COMMANDS: Commands = {
       .option("--add <NAME=ADDRESS,...>", "add machines to the cluster in DIR", withCommas)
       .option("--remove <NAME,...>", "remove machines from the files in DIR", onlyOnce("--remove"))
       .option("--replace <NAME>", "a lost machine that the one of --add replaces")
-      .option("--found-again", "begin an empty cluster; only after all disks are lost")
+      .option("--found-again", "begin an empty cluster, if all disks are lost")
       .option("--renew", "renew the certificates of all machines")
       .option("--renew-authority", "renew the authority's certificate too")
       .examples(
