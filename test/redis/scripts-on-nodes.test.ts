@@ -4,7 +4,12 @@ import { TurnWork } from "../../src/redis/limits/turn-work.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Parsed, SimRedis } from "../support/sim-redis.ts";
 
-const KINDS = { ordinary: {}, strong: { strong: true }, cache: { cache: { bytesMax: "16MiB" } } };
+const KINDS = {
+  unchosen: {},
+  ordinary: { strong: false },
+  strong: { strong: true },
+  cache: { cache: { bytesMax: "16MiB" } },
+};
 const messageOf = (reply: Parsed | undefined) => (reply as Error).message;
 const times = (count: number) => Array.from({ length: count }, (_, at) => at);
 
@@ -106,6 +111,11 @@ test.each(Object.keys(KINDS) as (keyof typeof KINDS)[])(
     } finally {
       spy.mockRestore();
     }
-    expect(wasOver).toEqual(scripts.map(() => false));
+    // A first write runs twice.
+    expect(wasOver.length).toBeWithin(
+      scripts.length,
+      (kind === "unchosen" ? 2 : 1) * scripts.length + 1,
+    );
+    expect(wasOver).not.toContain(true);
   },
 );

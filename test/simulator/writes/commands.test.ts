@@ -174,7 +174,7 @@ for (const strong of [false, true])
       },
     );
 
-test.each([{}, { strong: true }, { cache: { bytesMax: "1MiB" } }])(
+test.each([{ strong: false }, { strong: true }, { cache: { bytesMax: "1MiB" } }])(
   "a command waits for a link that is reopened soon: %j",
   (properties) => {
     const { cluster, count, refuseFor } = besideRefusingLinks(properties);
@@ -186,7 +186,7 @@ test.each([{}, { strong: true }, { cache: { bytesMax: "1MiB" } }])(
 );
 
 test("a command whose link stays broken fails in time for a retry on another node", () => {
-  const { cluster, count, refuseFor } = besideRefusingLinks({});
+  const { cluster, count, refuseFor } = besideRefusingLinks({ strong: false });
   const [, second, third] = cluster.ownersOf("app", "k");
   refuseFor(second, 60_000);
   const startMs = cluster.nowMs;

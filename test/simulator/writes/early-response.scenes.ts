@@ -12,7 +12,7 @@ const CREATE = put({ "If-None-Match": "*" });
 const INCR = { method: "POST", body: `["INCR","k"]` };
 
 function apart(nodes = 3) {
-  const cluster = ScriptedCluster.ordinary(nodes);
+  const cluster = new ScriptedCluster(nodes);
   cluster.sim.world.network.disturb({ delayMs: 5 });
   const [coordinator, forwarder, third, ...rest] = cluster.walk("k");
   const ask = (init = {}, node: ScriptedNode = forwarder, path = PATH) =>
@@ -50,6 +50,7 @@ export const EARLY_RESPONSE_SCENES: Record<string, () => void> = {
   },
   "a forwarder that refuses the merge of a rival does not respond on its notice"() {
     const { cluster, sim, coordinator, forwarder, third, ask } = apart();
+    coordinator.setBucket("demo", { strong: false });
     const isHeld = ({ from, to, request }) =>
       request.kind === "merge" && (from === coordinator || to === coordinator);
     cluster.intercept = (sent) => (isHeld(sent) ? 200 : undefined);
@@ -89,7 +90,7 @@ export const EARLY_RESPONSE_SCENES: Record<string, () => void> = {
   },
   "two of five replicas are no quorum"() {
     const { cluster, coordinator, forwarder, third, rest, ask, early } = apart(5);
-    coordinator.setBucket("demo", { n: 5, strong: false });
+    coordinator.setBucket("demo", { n: 5 });
     for (const node of [third, ...rest]) node.mintAlone("k", "old");
     same(ask(CREATE).status, 412);
     cluster.intercept = ({ to, request }) =>
@@ -142,6 +143,7 @@ export const EARLY_RESPONSE_SCENES: Record<string, () => void> = {
   },
   "a command that is delayed on its way has the time of the forwarder's read"() {
     const { cluster, sim, coordinator, forwarder, ask } = apart();
+    coordinator.setBucket("demo", { strong: false });
     ask(INCR, forwarder, "/redis/demo");
     cluster.pass(100);
     sim.world.network.path(forwarder.name, coordinator.name).faults = { delayMs: 200 };

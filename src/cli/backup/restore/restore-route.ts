@@ -134,7 +134,10 @@ async function post(
 }
 
 export function explainOlderNode(error: unknown): never {
-  const isOlder = error instanceof HutchError && error.code === "no-such-route";
+  // A node of 0.11.0 refuses that property of a later backup.
+  const isOlder =
+    error instanceof HutchError &&
+    (error.code === "no-such-route" || error.message.includes('"kindChosen"'));
   throw isOlder ? olderNode("restore", error) : error;
 }
 

@@ -132,6 +132,7 @@ export class RedisDatabases implements CommandStore {
     if (request.condition.kind !== "command") return undefined;
     const state = await this.#readOfOneKind(bucket, key, request);
     assert(state instanceof KeyAnswer, "a read of an ordinary bucket gives the state of its key");
+    while (node.work.mustYield(request)) await node.work.turnWork.next(request);
     const [nowMs, seed] = [node.nowMs(), `${node.tick()}`];
     const { change, result } = runCommand(
       request,

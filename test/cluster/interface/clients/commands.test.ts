@@ -229,8 +229,11 @@ test("where values end by themselves, those that are written together do as thos
     alone.push(cluster.run(client("TTL", "k")));
   }
   expect(alone).toEqual(ends);
-  const together = changes.map((change) => [client(...change), client("TTL", "k")][1]);
-  expect(cluster.run(Promise.all(together))).toEqual(ends);
+  const together = changes.map((_, last) => {
+    cluster.run(Promise.all(changes.slice(0, last + 1).map((change) => client(...change))));
+    return cluster.run(client("TTL", "k"));
+  });
+  expect(together).toEqual(ends);
 });
 
 test("a key that is refused leaves no other read to fail unheard", () => {
