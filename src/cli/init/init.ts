@@ -132,7 +132,7 @@ function writeDerived(
     }
     const wanted = isEdited ? withCurrentAccess(found, text) : text;
     if (isEdited && found !== wanted)
-      note(`hutch: ${path} gets the current HUTCH_URL and HUTCH_TOKEN, and keeps its other lines`);
+      note(`hutch: ${path} gets a new HUTCH_URL or HUTCH_TOKEN, and keeps its other lines`);
     if (found !== wanted) writeSecretFile(path, wanted);
     if (found !== wanted || before[name] === undefined) changed.add(name.split("/")[0]!);
     written[name] = digestOf(text);
