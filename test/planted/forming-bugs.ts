@@ -55,4 +55,20 @@ export const FORMING: readonly PlantedBug[] = [
     ["forming", "correctedAddress"],
     ["gossip/membership", "    if (wantsRecord) effects.owesRecord = true;\n", ""],
   ),
+  bugOfTest(
+    "founder-calls-nobody",
+    "The first layout has every node that has asked, whether or not it can be called.",
+    ["forming", "uncallableAmongFounders"],
+    [FORMATION, "return known.filter(({ id }) => responding.has(id));", "return known;"],
+  ),
+  bugOfTest(
+    "newcomer-admits-itself",
+    "A new node applies its own staged join, and so is never called.",
+    ["forming", "uncallableAfterFounding"],
+    [
+      "cluster/membership/layout/layout-join",
+      "view.isMember ? this.admission.candidates() : []",
+      "this.admission.candidates()",
+    ],
+  ),
 ];

@@ -19,6 +19,7 @@ import { Replication } from "./replication.ts";
 import { IMPORT_MS_MAX } from "../request/imported-write.ts";
 import type { PendingWrite } from "../request/pending-write.ts";
 import { isDeletion } from "../../local/node/disk-reserve.ts";
+import { valueBytesOf } from "../../local/replica/record-room.ts";
 import { isHealing } from "../../local/replica/replica-rules.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 
@@ -176,12 +177,6 @@ export async function spreadState(
 function withoutOwnCopy(thrown: unknown, { owners }: ReplicaSet): { durable: Promise<void> } {
   if (!(thrown instanceof HutchError) || !isHealing(thrown, owners.length)) throw thrown;
   return { durable: Promise.reject(unavailable("write", 0, 1)) };
-}
-
-function valueBytesOf(record: Record): number {
-  let bytes = 0;
-  for (const { values } of record) for (const { payload } of values) bytes += payload.value.length;
-  return bytes;
 }
 
 /** A request that only carries the consistency level of an import. No version is assigned for it. */
