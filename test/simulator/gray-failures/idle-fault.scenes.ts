@@ -90,6 +90,9 @@ export const IDLE_FAULT_SCENES: Record<string, () => void> = {
     const { sim, asked } = idleCluster();
     disturb(sim, [2], { delayMs: 250 });
     sim.world.run(NOTICE_MS);
+    // In one step, a repeated ping could overtake the first, which then counts as lost.
+    disturb(sim, [2], { delayMs: 150 });
+    sim.world.run(1000);
     disturb(sim, [2], NEAR);
     for (let round = 0; round < 5; round++) {
       sim.world.run(3100);

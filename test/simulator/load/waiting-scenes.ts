@@ -39,9 +39,9 @@ const WRITES = {
 /** A node whose writes are held up until `statusAfterwards`. */
 function stalledNode() {
   const cluster = ScriptedCluster.ordinary(3);
-  const { keys } = cluster.nodes[0].clients;
-  const [write, { promise, resolve }] = [keys.write.bind(keys), Promise.withResolvers<void>()];
-  keys.write = (...args) => promise.then(() => write(...args));
+  const { writes } = cluster.nodes[0].clients.keys;
+  const [write, { promise, resolve }] = [writes.write.bind(writes), Promise.withResolvers<void>()];
+  writes.write = (...args) => void promise.then(() => write(...args));
   const send = ({ path, ...init }, more = {}) => cluster.sim.send(0, path, { ...init, ...more });
   const gauge = (name: string) =>
     Number(
