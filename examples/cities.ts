@@ -20,7 +20,7 @@ import { parseArgs } from "node:util";
 import { compareBytes, utf8 } from "../src/base/bytes.ts";
 import { Client } from "../src/client/client.ts";
 import type { ListedJson } from "../src/client/wire/listing.ts";
-import { withRetries } from "../src/cli/console/with-retries.ts";
+import { withRetries } from "../src/backup/transfer/with-retries.ts";
 import { isBusy } from "../src/client/transport/retry.ts";
 
 export const BUCKET = "cities";

@@ -86,7 +86,7 @@ describe("tidy", () => {
     expect(importTableIn(fs.readFileSync(`${root}src/README.md`, "utf8"))).toEqual(importTable());
   });
 
-  test("inside cluster, http, client and cli a folder imports only those below it", () => {
+  test("inside cluster, http, client, backup and cli a folder imports only those below it", () => {
     const order = folderOrder(fs.readFileSync(`${root}src/README.md`, "utf8"));
     expect(order.length).toBeGreaterThan(30);
     expectNone(source.flatMap((file) => orderComplaints(file, order)));
@@ -110,7 +110,7 @@ describe("tidy", () => {
     expectNone(circles(source));
   });
 
-  test("only src/bun and src/cli name the real world", () => {
+  test("code that the simulator runs does not name the real world", () => {
     expectNone(source.flatMap(globalComplaints));
   });
 

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, setSystemTime, test } from "bun:test";
 import { writeFileSync, readFileSync } from "node:fs";
 import { planRestore } from "../../src/causality/restore-plan.ts";
 import { plainValue, tombstone } from "../../src/causality/payload.ts";
-import { saveSnapshot } from "../../src/cli/backup/save/save.ts";
+import { saveSnapshot } from "../../src/cli/backup/save.ts";
 import {
   backupsIn,
   counts,

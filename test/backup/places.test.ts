@@ -4,15 +4,15 @@ import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { openPlace } from "../../src/cli/backup/places/open-place.ts";
-import { S3Place } from "../../src/cli/backup/places/s3-place.ts";
+import { openPlace } from "../../src/backup/places/open-place.ts";
+import { S3Place } from "../../src/backup/places/s3-place.ts";
 import {
   SavedFileWriter,
   isSavedFile,
   readSavedFile,
   storedNamesOf,
   writeSavedFile,
-} from "../../src/cli/backup/format/saved-file.ts";
+} from "../../src/backup/format/saved-file.ts";
 import { S3Server, WHY_NO_S3 } from "../harness/s3-server.ts";
 import { describeUnless } from "../harness/skips.ts";
 

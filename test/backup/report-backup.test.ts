@@ -5,7 +5,7 @@ import {
   chooseNodes,
   REPORTED_NODES_MAX,
   reportBackup,
-} from "../../src/cli/backup/save/report-backup.ts";
+} from "../../src/backup/save/report-backup.ts";
 import type { Options } from "../../src/cli/console/option-values.ts";
 import type { BackupKind } from "../../src/administration/reports.ts";
 import { freePort } from "../harness/free-port.ts";

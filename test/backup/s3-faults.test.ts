@@ -1,8 +1,8 @@
 /** Object storage on a bad day: two real servers, behind a proxy that adds the faults of the reference of S3. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
-import { S3Place } from "../../src/cli/backup/places/s3-place.ts";
-import { s3SettingsIn } from "../../src/cli/backup/places/s3-settings.ts";
+import { S3Place } from "../../src/backup/places/s3-place.ts";
+import { s3SettingsIn } from "../../src/backup/places/s3-settings.ts";
 import { makeAuthority } from "../../src/cli/cluster/certificates.ts";
 import { sliced } from "../support/long-run.ts";
 import { pageText } from "../harness/pages.ts";

@@ -1,9 +1,9 @@
 /** Object storage and the issuers of credentials as mocks. Every address in these tests is that of a mock on loopback. */
 import { afterAll, afterEach, describe, expect, setSystemTime, spyOn, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
-import { S3Place } from "../../src/cli/backup/places/s3-place.ts";
-import { S3Requests } from "../../src/cli/backup/places/s3-requests.ts";
-import { s3SettingsIn } from "../../src/cli/backup/places/s3-settings.ts";
+import { S3Place } from "../../src/backup/places/s3-place.ts";
+import { S3Requests } from "../../src/backup/places/s3-requests.ts";
+import { s3SettingsIn } from "../../src/backup/places/s3-settings.ts";
 import { refusal } from "../support/s3-proxy.ts";
 import { Site } from "./fixture.ts";
 

@@ -1,7 +1,7 @@
 /** A removal from an archive whose listing takes an hour. */
 import { afterEach, beforeEach, expect, jest, test } from "bun:test";
-import { SnapshotArchive } from "../../src/cli/snapshots/archive.ts";
-import { removeUploaded } from "../../src/cli/snapshots/removal.ts";
+import { SnapshotArchive } from "../../src/backup/snapshots/archive.ts";
+import { removeUploaded } from "../../src/backup/snapshots/removal.ts";
 
 const MINUTE_MS = 60_000;
 

@@ -1,8 +1,8 @@
 /** Files that people give back to the command line, changed by hand or written by something else: refused with a reason, never a TypeError. */
 import { describe, expect, test } from "bun:test";
 import { parseReport } from "../../src/cli/bench/bench-report.ts";
-import { parseManifest } from "../../src/cli/backup/format/manifest.ts";
-import { restoreQuestion } from "../../src/cli/backup/restore/restore.ts";
+import { parseManifest } from "../../src/backup/format/manifest.ts";
+import { restoreQuestion } from "../../src/cli/backup/restore.ts";
 
 describe("`hutch bench --compare`", () => {
   const latency = { p50Ms: 1, p99Ms: 2, p999Ms: 3 };

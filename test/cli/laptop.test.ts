@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import { join } from "node:path";
 import { syncCalls } from "../../src/bun/disk/durable-sync.ts";
-import { DirectoryPlace } from "../../src/cli/backup/places/directory-place.ts";
+import { DirectoryPlace } from "../../src/backup/places/directory-place.ts";
 import { planCluster } from "../../src/cli/cluster/cluster-plan.ts";
 import { configFrom } from "../../src/cli/console/setting-options.ts";
 import { start } from "../../src/cli/dev/start.ts";

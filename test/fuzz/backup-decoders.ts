@@ -1,14 +1,14 @@
 /** The files of a backup, and what nodes say about the floors of buckets. */
 import fc from "fast-check";
 import { utf8 } from "../../src/base/bytes.ts";
-import { parseFirstFormatKey } from "../../src/cli/backup/format/first-format.ts";
-import { encodeManifest, parseManifest } from "../../src/cli/backup/format/manifest.ts";
-import { keyOfLine } from "../../src/cli/keys/export-lines.ts";
-import { restoreQuestion } from "../../src/cli/backup/restore/restore.ts";
-import { encodePoint, parsePoint } from "../../src/cli/backup/format/point-manifest.ts";
-import { parseCheckpoint } from "../../src/cli/backup/format/checkpoint.ts";
-import { parseSavedLine } from "../../src/cli/backup/format/saved-line.ts";
-import { parseLineHead } from "../../src/cli/backup/format/sorted-runs.ts";
+import { parseFirstFormatKey } from "../../src/backup/format/first-format.ts";
+import { encodeManifest, parseManifest } from "../../src/backup/format/manifest.ts";
+import { keyOfLine } from "../../src/backup/transfer/export-lines.ts";
+import { restoreQuestion } from "../../src/cli/backup/restore.ts";
+import { encodePoint, parsePoint } from "../../src/backup/format/point-manifest.ts";
+import { parseCheckpoint } from "../../src/backup/format/checkpoint.ts";
+import { parseSavedLine } from "../../src/backup/format/saved-line.ts";
+import { parseLineHead } from "../../src/backup/format/sorted-runs.ts";
 import { parseTime } from "../../src/cli/console/time-option.ts";
 import { DELETION_ENTRY } from "../../src/cluster/whole-buckets/deletion/deletion-table.ts";
 import { FLOOR_ENTRY } from "../../src/cluster/local/buckets/bucket-floors.ts";
@@ -47,7 +47,7 @@ const floors = fc.record({ ownHlc: whole, foreignHlc: whole, baselineHlc: whole 
 export const BACKUP_DECODERS: readonly Decoder[] = [
   decoder({
     name: "manifest of a backup",
-    covers: ["cli/backup/format/manifest.ts parseManifest"],
+    covers: ["backup/format/manifest.ts parseManifest"],
     valid: fc.tuple(names, fc.boolean()).map(([all, isFirstFormat]) => {
       const buckets = all.map((name) => ({ name, ...DEFAULT_BUCKET_PROPERTIES }));
       const first = { at, cluster: "hutch", buckets };
@@ -67,7 +67,7 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "manifest of a recovery point",
-    covers: ["cli/backup/format/point-manifest.ts parsePoint"],
+    covers: ["backup/format/point-manifest.ts parsePoint"],
     valid: names.map((all) => {
       const links = { name: "b.json", chainId: "0a", parent: "a.json", level: 0 };
       return encodePoint({ ...links, ...marker, startedAt: at, at, contents: all.map(contentsOf) });
@@ -77,7 +77,7 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "checkpoint of a backup",
-    covers: ["cli/backup/format/checkpoint.ts parseCheckpoint"],
+    covers: ["backup/format/checkpoint.ts parseCheckpoint"],
     valid: names.map((all) =>
       json({
         clusterId: "00",
@@ -92,14 +92,14 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "key of an exported line",
-    covers: ["cli/keys/export-lines.ts"],
+    covers: ["backup/transfer/export-lines.ts"],
     valid: fc.string({ minLength: 1 }).map((key) => json({ key, record: {} })),
     decode: (input) => keyOfLine(input),
     refusals: ["bad-json"],
   }),
   decoder({
     name: "line of a backup",
-    covers: ["cli/backup/format/saved-line.ts parseSavedLine"],
+    covers: ["backup/format/saved-line.ts parseSavedLine"],
     valid: fc.string({ minLength: 1 }).map((key) => {
       const values = [
         { counter: 1, large: { size: 9 } },
@@ -112,7 +112,7 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "key of a line of a backup",
-    covers: ["cli/backup/format/sorted-runs.ts parseLineHead"],
+    covers: ["backup/format/sorted-runs.ts parseLineHead"],
     valid: fc.string({ minLength: 1 }).map((key) => json({ key, record: {} })),
     decode: (input) => parseLineHead(Buffer.from(input)) ?? REFUSED,
     refusals: [],
@@ -126,7 +126,7 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "large value in the first format of backups",
-    covers: ["cli/backup/format/first-format.ts parseFirstFormatKey"],
+    covers: ["backup/format/first-format.ts parseFirstFormatKey"],
     valid: fc
       .record({
         key: fc.string({ minLength: 1 }),

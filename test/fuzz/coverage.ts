@@ -36,15 +36,13 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "base/encoding/byte-reader.ts": "every row reads through it",
   "base/encoding/line-reader.ts":
     "splits bytes at newlines; `test/base/encoding/line-reader.test.ts`",
-  "cli/backup/save/changes-saver.ts": "the first line of a page that a node has made",
-  "cli/backup/format/manifest.ts readBackup": "a file, by `parseManifest`",
-  "cli/backup/catalogue/catalogue.ts readCatalogue":
-    "files, by `parseManifest` and `parseCheckpoint`",
-  "cli/backup/catalogue/read-ahead.ts readAhead": "orders reads, and decodes nothing",
-  "cli/backup/places/s3-credentials.ts":
-    "`JSON.parse` or `documentIn`, of which it takes only strings",
-  "cli/backup/places/s3-place.ts open": "an address; `test/backup/places.test.ts`",
-  "cli/backup/format/saved-file.ts readSavedFile":
+  "backup/save/changes-saver.ts": "the first line of a page that a node has made",
+  "backup/format/manifest.ts readBackup": "a file, by `parseManifest`",
+  "backup/catalogue/catalogue.ts readCatalogue": "files, by `parseManifest` and `parseCheckpoint`",
+  "backup/catalogue/read-ahead.ts readAhead": "orders reads, and decodes nothing",
+  "backup/places/s3-credentials.ts": "`JSON.parse` or `documentIn`, of which it takes only strings",
+  "backup/places/s3-place.ts open": "an address; `test/backup/places.test.ts`",
+  "backup/format/saved-file.ts readSavedFile":
     "hands the content on, and checks its length and sum",
   "cli/bench/bench-report.ts readReport": "a file, by `parseReport`",
   "cli/console/client-security.ts readTokenEntries": "a file, by `parseTokenFile`",
@@ -53,9 +51,9 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
     "its own program, through a socket that only the owner can open",
   "cli/cluster/cluster-memory.ts": "numbers that it noted itself; whatever cannot be read is none",
   "cli/serve/config-print.ts": "reads back what it printed",
-  "cli/transfer/bookmark.ts":
+  "backup/transfer/bookmark.ts":
     "a place that it noted itself; whatever cannot be read is the beginning",
-  "cli/backup/restore/large-digests.ts": "a line that a node has just accepted",
+  "backup/restore/large-digests.ts": "a line that a node has just accepted",
   "cli/console/key-file.ts parseSecretFile": "a file, by the parser that it is handed",
   "cli/console/key-file.ts readKeyFile": "a file, by `parseKeyFile`",
   "cli/console/key-file.ts readSecretFile": "reads text as it is",

@@ -1,11 +1,11 @@
 /** The manifests and pending markers of uploaded node snapshots. */
 import fc from "fast-check";
-import * as manifests from "../../src/cli/snapshots/manifest.ts";
+import * as manifests from "../../src/backup/snapshots/manifest.ts";
 import { checkedLine } from "../../src/storage/checked-line.ts";
 import { whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 
-const FILE = "cli/snapshots/manifest.ts";
+const FILE = "backup/snapshots/manifest.ts";
 const REFUSALS = ["data-corrupt", "data-refused"];
 
 const manifest = fc.record({ createdMs: whole, bytes: whole }).map(({ createdMs, bytes }) => {

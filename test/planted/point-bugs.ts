@@ -5,7 +5,7 @@ const POINTS = "cluster/whole-buckets/points";
 const ANSWERS = `${POINTS}/point-answers.ts`;
 const STATES = `${POINTS}/changed-states.ts`;
 const HOLD = `${POINTS}/tombstone-hold.ts`;
-const KEYS = "cli/backup/format/saved-keys.ts";
+const KEYS = "backup/format/saved-keys.ts";
 
 function bug(
   name: string,
@@ -50,7 +50,7 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "",
   ]),
   bug("point-ends-with-first-page", "A point is committed while keys are left.", "lost data", [
-    "cli/backup/save/changes-saver.ts",
+    "backup/save/changes-saver.ts",
     'return head.next !== "";',
     "return false;",
   ]),
@@ -64,7 +64,7 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "The first point starts from a marker taken after the backup.",
     "late changes",
     [
-      "cli/backup/save/point-saver.ts",
+      "backup/save/point-saver.ts",
       "(parent ?? chain.start).marker",
       '(parent ?? (await this.#begin(""))).marker',
     ],
@@ -74,7 +74,7 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "The marker of a point is taken after its keys were read.",
     "late changes",
     [
-      "cli/backup/save/point-saver.ts",
+      "backup/save/point-saver.ts",
       "      marker,\n",
       "      marker: (await this.#begin(marker)).marker,\n",
     ],
@@ -111,7 +111,7 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "",
   ]),
   bug("point-lines-merged", "A restore merges all lines of a key.", "rollback", [
-    "cli/backup/format/sorted-runs.ts",
+    "backup/format/sorted-runs.ts",
     "compareBytes(run.key, lastKey) > 0",
     "true",
   ]),
@@ -132,7 +132,7 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     [KEYS, "names?.has(name) === false", "false"],
   ),
   bug("point-chosen-by-start", "A restore takes a point that had only begun.", "late changes", [
-    "cli/backup/catalogue/chain.ts",
+    "backup/catalogue/chain.ts",
     "entry.atMs <= atMs",
     "entry.startedMs <= atMs",
   ]),
@@ -141,7 +141,7 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "A point that covers others begins at the last marker.",
     "late changes",
     [
-      "cli/backup/save/point-saver.ts",
+      "backup/save/point-saver.ts",
       "(parent ?? chain.start).marker",
       "((await chain.intactPath()).at(-1) ?? chain.start).marker",
     ],

@@ -75,7 +75,7 @@ export const RESTORES: readonly PlantedBug[] = [
     replace: "+ driftMaxMs - 2 * gcDelayMs",
   }),
   ofRollback("absent-key-counts-as-changed", "A rollback by time undoes an earlier delete.", {
-    file: "cli/backup/restore/rollback.ts",
+    file: "backup/restore/rollback.ts",
     find: "return held !== undefined && parse",
     replace: "return held === undefined || parse",
   }),
@@ -112,7 +112,7 @@ export const RESTORES: readonly PlantedBug[] = [
     "backup-ends-by-own-clock",
     "A backup ends before its newest tombstone if the clock of the command is behind.",
     ["backup/odd-keys.test.ts", "a backup ends after its newest value"],
-    ["cli/backup/save/save", "Math.max(Date.now(), progress.writtenByMs)", "Date.now()"],
+    ["cli/backup/save", "Math.max(Date.now(), progress.writtenByMs)", "Date.now()"],
   ),
   bugOfTest(
     "import-revives-hidden-sibling",

@@ -2,16 +2,16 @@
 import { joinBytes } from "../../src/base/bytes.ts";
 import { rfc3339 } from "../../src/base/text/dates.ts";
 import { HutchError } from "../../src/base/errors.ts";
-import { Chain, backupAt } from "../../src/cli/backup/catalogue/chain.ts";
+import { Chain, backupAt } from "../../src/backup/catalogue/chain.ts";
 import {
   MANIFEST,
   encodeManifest,
   keysFileOf,
   readBackup,
-} from "../../src/cli/backup/format/manifest.ts";
-import { PointSaver } from "../../src/cli/backup/save/point-saver.ts";
-import { writeSavedFile } from "../../src/cli/backup/format/saved-file.ts";
-import { SavedKeys, durableNames } from "../../src/cli/backup/format/saved-keys.ts";
+} from "../../src/backup/format/manifest.ts";
+import { PointSaver } from "../../src/backup/save/point-saver.ts";
+import { writeSavedFile } from "../../src/backup/format/saved-file.ts";
+import { SavedKeys, durableNames } from "../../src/backup/format/saved-keys.ts";
 import { readJson } from "../../src/client/wire/readings.ts";
 import { MemoryPlace } from "./fakes/memory-place.ts";
 

@@ -27,7 +27,7 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
   merkle: { folders: ["base", "kernels"] },
   gossip: { folders: ["base", "kernels"] },
   quorum: { folders: ["base", "causality"] },
-  administration: { folders: ["base", "causality"] },
+  administration: { folders: ["base", "causality", "quorum"] },
   storage: { folders: ["base", "kernels", "ports"] },
   redis: {
     folders: ["base", "ports", "quorum", "administration"],
@@ -57,7 +57,8 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
   simulator: { folders: ["*"], packages: ["zod"] },
   // Raw sockets and the clock: real load on a real server.
   load: { folders: ["base"] },
-  cli: { folders: ["*"], packages: ["commander", "aws4fetch", ...RUNTIME] },
+  backup: { folders: ["*"], packages: ["aws4fetch", ...RUNTIME] },
+  cli: { folders: ["*"], packages: ["commander", ...RUNTIME] },
   // Of the rest only what the answers of a node look like.
   ui: {
     folders: [
@@ -95,7 +96,7 @@ const BANNED: readonly (readonly [name: string, pattern: RegExp])[] = [
   ["WeakRef", /\b(?:WeakRef|FinalizationRegistry)\b/g],
   ["AbortSignal.timeout", /\bAbortSignal\s*\.\s*timeout\b/g],
 ];
-const REAL_WORLD = new Set(["bun", "cli", "load", "ui"]);
+const REAL_WORLD = new Set(["backup", "bun", "cli", "load", "ui"]);
 /** They hand the world to what runs in browsers and edge workers, and to what runs inside of Next.js. */
 const REAL_WORLD_FILES = new Set([
   "src/client/platform/web-platform.ts",
@@ -229,9 +230,9 @@ export function subjectComplaints(source: SourceText): string[] {
     );
 }
 
-/** The folders inside `cluster`, `http` and `cli` from the ground up, as `src/README.md` lists them. */
+/** The folders inside `cluster`, `http`, `client`, `backup` and `cli` from the ground up, as `src/README.md` lists them. */
 export function folderOrder(readme: string): readonly string[] {
-  return [...readme.matchAll(/^((?:cluster|http|client|cli)\/[\w/-]+)\/ /gm)].map(
+  return [...readme.matchAll(/^((?:cluster|http|client|backup|cli)\/[\w/-]+)\/ /gm)].map(
     ([, folder]) => folder!,
   );
 }
@@ -253,7 +254,7 @@ export function orderComplaints(source: SourceText, order: readonly string[]): s
 
 /** `cluster/peers/sealed` for a file there; `undefined` for files beside such folders, and elsewhere. */
 function innerFolderOf(path: string): string | undefined {
-  return /^src\/((?:cluster|http|client|cli)\/.+)\/[^/]+$/.exec(path)?.[1];
+  return /^src\/((?:cluster|http|client|backup|cli)\/.+)\/[^/]+$/.exec(path)?.[1];
 }
 
 /** Each way on which a file reaches itself through its imports. */

@@ -13,7 +13,7 @@ import type { Client } from "../../client/client.ts";
 import { readStream } from "../../client/wire/readings.ts";
 import type { NodeSummary } from "../../administration/reports.ts";
 import type { FindingsReport } from "../../administration/findings.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { connect } from "../console/connect.ts";
 import { writeSecretFile } from "../console/key-file.ts";
 import type { Options } from "../console/option-values.ts";

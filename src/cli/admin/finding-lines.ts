@@ -2,7 +2,7 @@
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import type { Finding, FindingsReport, Note } from "../../administration/findings.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { counted } from "../console/table.ts";
 import { styled, visible } from "../console/terminal.ts";
 

@@ -20,7 +20,7 @@ import { askChange, followJob } from "../console/follow-job.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { layoutLines } from "./layout-lines.ts";
 import { withAll } from "./node-rows.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { printAnswer } from "../console/screen.ts";
 import { note } from "../console/terminal.ts";
 import { showView } from "../console/view.ts";

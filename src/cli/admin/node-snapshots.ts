@@ -14,7 +14,7 @@ import type { NodeSummary } from "../../administration/reports.ts";
 import { confirm } from "../console/confirm.ts";
 import { ANSWER_TIMEOUT_MS, connect, connectTo } from "../console/connect.ts";
 import { askJob } from "../console/follow-job.ts";
-import { ask, type KeptSnapshot } from "../console/answers.ts";
+import { ask, type KeptSnapshot } from "../../administration/answers.ts";
 import { printAnswer, terminalWidth } from "../console/screen.ts";
 import { type Cell, type Column, sizeText, tableLines } from "../console/table.ts";
 import { asCalled, note, print } from "../console/terminal.ts";

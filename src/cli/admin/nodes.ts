@@ -9,7 +9,7 @@ import { readJson } from "../../client/wire/readings.ts";
 import type { NodeSummary, ClusterSummary, Zone } from "../../administration/reports.ts";
 import type { FindingsReport } from "../../administration/findings.ts";
 import { fewNames, uncountedIn } from "../../base/text/uncounted.ts";
-import { type Answers, ask, type HeldForNodeJson } from "../console/answers.ts";
+import { type Answers, ask, type HeldForNodeJson } from "../../administration/answers.ts";
 import {
   type Cell,
   type Column,

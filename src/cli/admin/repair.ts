@@ -8,7 +8,7 @@ import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { ANSWER_TIMEOUT_MS, connect, connectTo } from "../console/connect.ts";
 import { askJob, followJob, type Standing } from "../console/follow-job.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { note, styled, visible } from "../console/terminal.ts";
 import type { Job, NodeSummary, RepairSummary, UpkeepKind } from "../../administration/reports.ts";
 import { spanText } from "../console/progress.ts";

@@ -2,7 +2,7 @@
 
 import type { Client } from "../../client/client.ts";
 import type { KeyRoute, NodeSummary, RingSummary } from "../../administration/reports.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { splitAddress } from "../console/connect.ts";
 import { nodeTableLines, rangeText, withAll } from "./node-rows.ts";
 import { stateCell, zoneText } from "./nodes.ts";

@@ -11,7 +11,7 @@ import type { LiveSample } from "../../http/api/live-api.ts";
 import type { NodeSummary } from "../../administration/reports.ts";
 import { connect, connectBeside, connectTo } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { terminalWidth } from "../console/screen.ts";
 import { note, print, styled, visible } from "../console/terminal.ts";
 import { watch } from "../console/view.ts";

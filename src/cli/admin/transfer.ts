@@ -10,7 +10,7 @@ import { parseSizeBytes } from "../../base/text/spellings.ts";
 import { transferSteps } from "../../base/text/transfer-text.ts";
 import { fewNames } from "../../base/text/uncounted.ts";
 import type { Client } from "../../client/client.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { printAnswer } from "../console/screen.ts";

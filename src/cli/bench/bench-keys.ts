@@ -2,7 +2,7 @@
 
 import { HutchError } from "../../base/errors.ts";
 import { KEY_TEXT } from "../../load/protocol.ts";
-import type { ListedBucket } from "../console/answers.ts";
+import type { ListedBucket } from "../../administration/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect, connectionFlags } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { asCalled, note, visible } from "../console/terminal.ts";

@@ -6,7 +6,7 @@
 
 import { rmSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { changeText } from "../console/follow-job.ts";
 import { counted } from "../console/table.ts";
 import { note } from "../console/terminal.ts";

@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { asCalled, nodeStyle, note, styled } from "../console/terminal.ts";

@@ -68,25 +68,24 @@ export function addBackups(snapshot: HutchCommand): void {
       "hutch snapshot restore backup-monday --bucket users --prefix eu/ --overwrite",
     )
     .streams()
-    .does(async () => (await import("../backup/restore/restore.ts")).restoreSnapshot);
+    .does(async () => (await import("../backup/restore.ts")).restoreSnapshot);
 }
 
 async function save(target: string, options: Options): Promise<void> {
   if (["incremental", "every", "fullEvery"].some((name) => options[name] !== undefined))
-    return (await import("../backup/save/save-points.ts")).savePoints(target, options);
-  return (await import("../backup/save/save.ts")).saveSnapshot(target, options);
+    return (await import("../backup/save-points.ts")).savePoints(target, options);
+  return (await import("../backup/save.ts")).saveSnapshot(target, options);
 }
 
 /** A place may hold backups, node snapshots or both. */
 async function verify(text: string): Promise<void> {
-  const place = (await import("../backup/places/open-place.ts")).openPlace(text);
-  const { noBackup, readCatalogue } = await import("../backup/catalogue/catalogue.ts");
-  const { findFullBackup } = await import("../backup/catalogue/find-backup.ts");
+  const place = (await import("../../backup/places/open-place.ts")).openPlace(text);
+  const { noBackup, readCatalogue } = await import("../../backup/catalogue/catalogue.ts");
+  const { findFullBackup } = await import("../../backup/catalogue/find-backup.ts");
   const backup = await findFullBackup(place, await readCatalogue(place));
   const { hasUploadedSnapshots, verifyUploadedSnapshots } = await import("../snapshots/verify.ts");
   const hasSnapshots = await hasUploadedSnapshots(place);
   if (backup === undefined && !hasSnapshots) throw noBackup("verify", place);
-  if (backup !== undefined)
-    await (await import("../backup/catalogue/verify.ts")).verifyBackup(backup);
+  if (backup !== undefined) await (await import("../backup/verify.ts")).verifyBackup(backup);
   if (hasSnapshots) await verifyUploadedSnapshots(place);
 }

@@ -8,7 +8,7 @@ import { Client, type Send } from "../../client/client.ts";
 import { nodeUrl, socketOf } from "../../client/wire/node-url.ts";
 import type { Config } from "../../config.ts";
 import { formatAddress } from "../../config/setting-kinds.ts";
-import { ask } from "./answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { sendAs } from "./credentials.ts";
 import { requireClusterOf } from "./same-cluster.ts";
 import { configFrom, ownVariable } from "./setting-options.ts";

@@ -11,7 +11,7 @@ import { atHome } from "../../base/machine/home.ts";
 import { isEverywhere, isLoopback, pastProxy } from "../../base/machine/this-machine.ts";
 import type { Send } from "../../client/client.ts";
 import { socketOf } from "../../client/wire/node-url.ts";
-import { homeFolder } from "./home-folder.ts";
+import { homeFolder } from "../../bun/home-folder.ts";
 import { readSecretFile } from "./key-file.ts";
 import { noAnswer } from "./no-answer.ts";
 import { readCertificates } from "./pem-file.ts";

@@ -7,9 +7,9 @@
 
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import { withRetries } from "./with-retries.ts";
+import { withRetries } from "../../backup/transfer/with-retries.ts";
 import type { Job, ChangeSummary } from "../../administration/reports.ts";
-import { ask } from "./answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { EXIT } from "./exit-codes.ts";
 import { Progress } from "./progress.ts";
 import { note, print, visible } from "./terminal.ts";

@@ -9,7 +9,7 @@ import { bucketNameMistake } from "../../base/bucket-name.ts";
 import { atHome, isPathPlaceholder } from "../../base/machine/home.ts";
 import { nearest } from "../../base/text/nearest.ts";
 import { parseWord } from "../../base/text/spellings.ts";
-import { homeFolder } from "./home-folder.ts";
+import { homeFolder } from "../../bun/home-folder.ts";
 import { runForEach } from "./run-for-each.ts";
 import { TypingMistake } from "./terminal.ts";
 

@@ -9,7 +9,7 @@ import {
 import { HutchError } from "../../base/errors.ts";
 import { Client, type Send } from "../../client/client.ts";
 import { shownUrl } from "../../client/wire/node-url.ts";
-import { ask } from "./answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { sendAs, sendWithoutToken } from "./credentials.ts";
 import type { Options } from "./option-values.ts";
 import { note, visible } from "./terminal.ts";

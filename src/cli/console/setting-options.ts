@@ -16,7 +16,7 @@ import {
 import { isLinkVariable } from "../../config/foreign-variables.ts";
 import { type ConfigFile, type LoadedConfig, loadConfig } from "../../config/load-config.ts";
 import { readConfigFile } from "./config-file.ts";
-import { homeFolder } from "./home-folder.ts";
+import { homeFolder } from "../../bun/home-folder.ts";
 import { withSecretPaths } from "./secret-paths.ts";
 import { parseVariable } from "../../base/text/spellings.ts";
 import type { Options } from "./option-values.ts";

@@ -5,11 +5,12 @@ import {
   UNCHOSEN_NAMED_MAX,
   unchosenFinding,
 } from "../../administration/unchosen-kind.ts";
+import { isUsed } from "../../backup/transfer/export-lines.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { readJson } from "../../client/wire/readings.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
-import { type Answers, type ListedBucket, ask, isUsed } from "./answers.ts";
+import { type Answers, type ListedBucket, ask } from "../../administration/answers.ts";
 import { note, visible } from "./terminal.ts";
 
 const UNCERTAIN =

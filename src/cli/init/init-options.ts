@@ -3,7 +3,7 @@ import { HutchError } from "../../base/errors.ts";
 import { isEverywhere } from "../../base/machine/this-machine.ts";
 import { HOST_NAMES_MAX, SETTINGS } from "../../config.ts";
 import { LAYOUT_MEMBERS_MAX } from "../../ring/layout.ts";
-import { periodIfGiven } from "../backup/save/save-points.ts";
+import { periodIfGiven } from "../backup/save-points.ts";
 import { PORT_MAX } from "../cluster/cluster-plan.ts";
 import { flagOf, numberIfGiven, type Options, refusedOption } from "../console/option-values.ts";
 import type { Deployment } from "./deployment.ts";

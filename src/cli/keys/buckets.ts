@@ -11,7 +11,7 @@ import {
   parseSizeBytes,
   parseSwitch,
 } from "../../base/text/spellings.ts";
-import { type Answers, ask, type ListedBucket } from "../console/answers.ts";
+import { type Answers, ask, type ListedBucket } from "../../administration/answers.ts";
 import { confirm } from "../console/confirm.ts";
 import { type Options, flagOf, optionValue } from "../console/option-values.ts";
 import { checkBucket, connect, connectionFlags } from "../console/connect.ts";

@@ -29,8 +29,8 @@ import { base64url, fromBase64url } from "../../base/bytes.ts";
 import { syncCalls } from "../../bun/disk/durable-sync.ts";
 import { visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
-import { Bookmark, RESUMED_AGE_MS_MAX, type Subject } from "../transfer/bookmark.ts";
-import type { Witness } from "../transfer/witnesses.ts";
+import { Bookmark, RESUMED_AGE_MS_MAX, type Subject } from "../../backup/transfer/bookmark.ts";
+import type { Witness } from "../../backup/transfer/witnesses.ts";
 
 /** An export may hold secrets: a new file is its owner's alone. */
 const PRIVATE_MODE = 0o600;

@@ -1,7 +1,7 @@
 /** The request for one page of `hutch import`, and its response. */
 import { readJson } from "../../client/wire/readings.ts";
 import { type WireRequest, bucketPath } from "../../client/wire/wire.ts";
-import type { PageAnswer } from "../transfer/page.ts";
+import type { PageAnswer } from "../../backup/transfer/page.ts";
 
 /** @param texts the records; a hole becomes an empty line */
 export function importRequest(

@@ -13,7 +13,7 @@ import { RequestError } from "../../client/values/errors.ts";
 import { readJson } from "../../client/wire/readings.ts";
 import type { Row } from "../../records/row.ts";
 import { TypingMistake } from "../console/terminal.ts";
-import type { PageAnswer } from "../transfer/page.ts";
+import type { PageAnswer } from "../../backup/transfer/page.ts";
 import { importRequest, readPageAnswer } from "./import-request.ts";
 
 /** A page of which a node may have applied increments without saying so. */

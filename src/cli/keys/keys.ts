@@ -20,7 +20,7 @@ import { type Options, allValues, wholeNumber } from "../console/option-values.t
 import { checkBucket, connect, connectionFlags, splitAddress } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
-import { withRetries } from "../console/with-retries.ts";
+import { withRetries } from "../../backup/transfer/with-retries.ts";
 import { shellWord } from "../console/shell-word.ts";
 import type { WatchLine } from "../../client/operations/watching.ts";
 import { deletePrefix, isAboutPrefix } from "./delete-prefix.ts";

@@ -10,14 +10,14 @@ import { readPresence } from "../../client/wire/readings.ts";
 import type { BucketProperties } from "../../quorum/operation.ts";
 import { type Members, readMembers } from "../../records/members.ts";
 import type { Row } from "../../records/row.ts";
-import { withRetries } from "../console/with-retries.ts";
+import { withRetries } from "../../backup/transfer/with-retries.ts";
 import {
   WITNESSES_MAX,
   type Witness,
   fateOf,
   isLiving,
   witnessOfRecord,
-} from "../transfer/witnesses.ts";
+} from "../../backup/transfer/witnesses.ts";
 import { INCREMENT, keyBytesIn } from "./import-rows.ts";
 
 interface Sampled {

@@ -2,7 +2,7 @@
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { LinkSummary } from "../../administration/reports.ts";
 import { confirm } from "../console/confirm.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { ANSWER_TIMEOUT_MS, checkBucket, connect, connectionFlags } from "../console/connect.ts";
 import { tokenFrom } from "../console/credentials.ts";
 import type { Options } from "../console/option-values.ts";

@@ -5,7 +5,7 @@ import { socketOf } from "../../client/wire/node-url.ts";
 import { LINK_CHARACTERS_MAX } from "../../cluster/local/buckets/property-rules.ts";
 import type { LinkSummary } from "../../administration/reports.ts";
 import type { BucketProperties } from "../../quorum/operation.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { note, visible } from "../console/terminal.ts";

@@ -1,6 +1,6 @@
 /** `hutch links`: which clusters share a bucket. */
 import type { LinkSummary } from "../../administration/reports.ts";
-import { type Answers, ask } from "../console/answers.ts";
+import { type Answers, ask } from "../../administration/answers.ts";
 import type { Options } from "../console/option-values.ts";
 import { type Column, tableLines } from "../console/table.ts";
 import { type Style, asCalled, styled, visible } from "../console/terminal.ts";

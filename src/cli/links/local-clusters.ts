@@ -12,7 +12,7 @@ import { parseDurationMs } from "../../base/text/spellings.ts";
 import { type ClusterOrder, order, serveControl } from "../cluster/cluster-control.ts";
 import { clusterCommand } from "../cluster/cluster-screen.ts";
 import { type ChildNode, type ChildPlan, Crew, type NodeEnd } from "../cluster/crew.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { connect } from "../console/connect.ts";
 import {
   CLUSTER_SETTINGS,

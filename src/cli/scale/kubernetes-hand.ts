@@ -14,7 +14,7 @@
 import { formatDurationMs } from "../../base/text/spellings.ts";
 import type { Client } from "../../client/client.ts";
 import type { ScaleSummary } from "../../administration/scaling.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { note } from "../console/terminal.ts";
 import type { Hand } from "./advice.ts";
 import type { Pods, StatefulSet } from "./kubernetes-api.ts";

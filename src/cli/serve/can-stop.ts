@@ -4,7 +4,7 @@ import { AFTER_UPGRADE, unchosenFinding } from "../../administration/unchosen-ki
 import { HutchError } from "../../base/errors.ts";
 import { fewNames } from "../../base/text/uncounted.ts";
 import type { Client } from "../../client/client.ts";
-import { ask } from "../console/answers.ts";
+import { ask } from "../../administration/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { counted } from "../console/table.ts";

@@ -11,7 +11,7 @@ import { HutchError } from "../../base/errors.ts";
 import { atHome } from "../../base/machine/home.ts";
 import type { Config } from "../../config.ts";
 import { LOCK_FILE } from "../../storage/file-names.ts";
-import { homeFolder } from "../console/home-folder.ts";
+import { homeFolder } from "../../bun/home-folder.ts";
 import type { Options } from "../console/option-values.ts";
 import { ownVariable, settingText } from "../console/setting-options.ts";
 

@@ -7,9 +7,9 @@ import {
   datedFolders,
   readCatalogue,
   removeBackup,
-} from "../backup/catalogue/catalogue.ts";
-import { pointEntriesIn } from "../backup/catalogue/chain.ts";
-import { type KeyVersion, historyOf } from "../backup/catalogue/key-history.ts";
+} from "../../backup/catalogue/catalogue.ts";
+import { pointEntriesIn } from "../../backup/catalogue/chain.ts";
+import { type KeyVersion, historyOf } from "../../backup/catalogue/key-history.ts";
 import {
   type BackupRow,
   KEY_HEADING,
@@ -17,17 +17,17 @@ import {
   keyAdvice,
   keyLine,
   rowOf,
-} from "../backup/catalogue/list-backups.ts";
-import { openPlace } from "../backup/places/open-place.ts";
-import type { Place } from "../backup/places/place.ts";
+} from "../backup/list-backups.ts";
+import { openPlace } from "../../backup/places/open-place.ts";
+import type { Place } from "../../backup/places/place.ts";
 import { confirmAsIs } from "../console/confirm.ts";
 import { splitAddress } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { printAnswer } from "../console/screen.ts";
 import { type Column, counted, sizeText, tableLines } from "../console/table.ts";
 import { print, visible } from "../console/terminal.ts";
-import { PENDING_SUFFIX, SnapshotArchive, bytesOf } from "./archive.ts";
-import { removeUploaded } from "./removal.ts";
+import { PENDING_SUFFIX, SnapshotArchive, bytesOf } from "../../backup/snapshots/archive.ts";
+import { removeUploaded } from "../../backup/snapshots/removal.ts";
 
 interface Row {
   readonly name: string;

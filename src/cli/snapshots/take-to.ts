@@ -20,16 +20,24 @@ import {
   removeFrom,
   takeOne,
 } from "../admin/node-snapshots.ts";
-import { reportBackup } from "../backup/save/report-backup.ts";
-import { ask } from "../console/answers.ts";
+import { reportBackup } from "../../backup/save/report-backup.ts";
+import { ask } from "../../administration/answers.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { terminalWidth } from "../console/screen.ts";
 import { type Column, sizeText, tableLines } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";
-import { type SnapshotArchive, type UploadedSnapshot, openArchive } from "./archive.ts";
-import { PENDING_MS_MAX, outdatedSnapshots, removeUploaded } from "./removal.ts";
-import { SnapshotSource } from "./snapshot-source.ts";
-import { type UploadCounts, upload } from "./upload.ts";
+import {
+  type SnapshotArchive,
+  type UploadedSnapshot,
+  openArchive,
+} from "../../backup/snapshots/archive.ts";
+import {
+  PENDING_MS_MAX,
+  outdatedSnapshots,
+  removeUploaded,
+} from "../../backup/snapshots/removal.ts";
+import { SnapshotSource } from "../../backup/snapshots/snapshot-source.ts";
+import { type UploadCounts, upload } from "../../backup/snapshots/upload.ts";
 
 const HOUR_MS = 3_600_000;
 /** An older temporary snapshot is taken anew, and an older named one is not reported as a fresh backup. */

@@ -1,11 +1,11 @@
 /** Verifies uploaded node snapshots without a cluster: every file of every manifest, by length and SHA-256 sum. */
 import { HutchError } from "../../base/errors.ts";
 import { forEachConcurrently } from "../../cluster/peers/pacing/for-each-concurrently.ts";
-import type { Place } from "../backup/places/place.ts";
-import { type SavedFile, readSavedFile } from "../backup/format/saved-file.ts";
+import type { Place } from "../../backup/places/place.ts";
+import { type SavedFile, readSavedFile } from "../../backup/format/saved-file.ts";
 import { sizeText } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";
-import { SnapshotArchive, type UploadedSnapshot, bytesOf } from "./archive.ts";
+import { SnapshotArchive, type UploadedSnapshot, bytesOf } from "../../backup/snapshots/archive.ts";
 
 const READS_AT_ONCE = 3;
 /** Further problems of one snapshot are only counted. */

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
-import { Coordinators } from "../../../src/cli/transfer/coordinators.ts";
-import type { Line, PageAnswer } from "../../../src/cli/transfer/page.ts";
-import { Pipeline } from "../../../src/cli/transfer/pipeline.ts";
+import { Coordinators } from "../../../src/backup/transfer/coordinators.ts";
+import type { Line, PageAnswer } from "../../../src/backup/transfer/page.ts";
+import { Pipeline } from "../../../src/backup/transfer/pipeline.ts";
 import { freshSeed } from "../../support/fresh-seeds.ts";
 
 interface Item extends Line {

@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Checkpoint, PROGRESS } from "../../../src/cli/backup/format/checkpoint.ts";
-import type { BucketContents } from "../../../src/cli/backup/format/manifest.ts";
+import { type Checkpoint, PROGRESS } from "../../../src/backup/format/checkpoint.ts";
+import type { BucketContents } from "../../../src/backup/format/manifest.ts";
 import {
   LARGE,
   MANIFEST,

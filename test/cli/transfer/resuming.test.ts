@@ -1,7 +1,7 @@
 /** An interrupted import, export or restore resumes only while its position describes the bucket. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { appendFileSync, existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
-import { Witnesses } from "../../../src/cli/transfer/witnesses.ts";
+import { Witnesses } from "../../../src/backup/transfer/witnesses.ts";
 import { Client } from "../../../src/client/client.ts";
 import { RETRY_MS_MAX } from "../../../src/client/transport/transport.ts";
 import { expectExit, Site, type Store } from "../../backup/fixture.ts";

@@ -2,8 +2,8 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { allBuckets } from "../../../src/cli/backup/save/bucket-list.ts";
-import { unionOfNodeLists } from "../../../src/cli/backup/save/node-bucket-lists.ts";
+import { allBuckets } from "../../../src/backup/save/bucket-list.ts";
+import { unionOfNodeLists } from "../../../src/backup/save/node-bucket-lists.ts";
 import { checkOut, lackingHistory } from "../../released/program.ts";
 import { put, untilAllUp, untilSeen } from "../../harness/cluster-eyes.ts";
 import { until } from "../../harness/until.ts";

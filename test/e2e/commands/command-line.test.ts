@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { encodeManifest, parseManifest } from "../../../src/cli/backup/format/manifest.ts";
+import { encodeManifest, parseManifest } from "../../../src/backup/format/manifest.ts";
 import { pageText } from "../../harness/pages.ts";
 import type { BenchReport } from "../../../src/cli/bench/bench-report.ts";
 import { NodeProcess, hutch, runInTerminal, startCommand } from "../../harness/node-process.ts";

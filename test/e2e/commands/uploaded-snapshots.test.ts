@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DirectoryPlace } from "../../../src/cli/backup/places/directory-place.ts";
+import { DirectoryPlace } from "../../../src/backup/places/directory-place.ts";
 import {
   hasUploadedSnapshots,
   verifyUploadedSnapshots,

@@ -8,7 +8,7 @@
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { hlcOfWallMs } from "../../../src/causality/hlc.ts";
-import { spanOf } from "../../../src/cli/backup/format/manifest.ts";
+import { spanOf } from "../../../src/backup/format/manifest.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";

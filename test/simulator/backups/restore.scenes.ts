@@ -5,7 +5,7 @@
  */
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { parseSavedLine } from "../../../src/cli/backup/format/saved-line.ts";
+import { parseSavedLine } from "../../../src/backup/format/saved-line.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import type { Scenes } from "../../planted/scenes.ts";
 

@@ -6,11 +6,11 @@
 import type { RestoreCounts } from "../../../src/administration/restore.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { BucketRestore, type BucketRun } from "../../../src/cli/backup/restore/restore-bucket.ts";
-import type { SavedKey } from "../../../src/cli/backup/format/saved-keys.ts";
-import { Coordinators } from "../../../src/cli/transfer/coordinators.ts";
-import { writtenCount } from "../../../src/cli/transfer/report.ts";
-import { KeyRange } from "../../../src/cli/transfer/selection.ts";
+import { BucketRestore, type BucketRun } from "../../../src/backup/restore/restore-bucket.ts";
+import type { SavedKey } from "../../../src/backup/format/saved-keys.ts";
+import { Coordinators } from "../../../src/backup/transfer/coordinators.ts";
+import { writtenCount } from "../../../src/backup/transfer/report.ts";
+import { KeyRange } from "../../../src/backup/transfer/selection.ts";
 import type { Send } from "../../../src/client/client.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import type { Scenes } from "../../planted/scenes.ts";

@@ -1,7 +1,7 @@
 /** A place for backups in memory. Its operations settle by microtasks, so it also works in virtual time. */
 import { EMPTY_BYTES, concatBytes } from "../../../src/base/bytes.ts";
 import { HutchError } from "../../../src/base/errors.ts";
-import type { FileSink, Listed, Place } from "../../../src/cli/backup/places/place.ts";
+import type { FileSink, Listed, Place } from "../../../src/backup/places/place.ts";
 
 export class MemoryFiles extends Map<string, Uint8Array> {
   /** Counts down with each operation. From 0 on all of them fail, as after the death of the command. */

@@ -1,0 +1,131 @@
+/** The properties of a restored bucket: a new one gets the saved ones, and those that an operator has set stay. */
+
+import { HutchError } from "../../base/errors.ts";
+import { choiceRemedy } from "../../administration/unchosen-kind.ts";
+import type { Client } from "../../client/client.ts";
+import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
+import { ask } from "../../administration/answers.ts";
+import { note, visible } from "../../cli/console/terminal.ts";
+import { isUsed } from "../transfer/export-lines.ts";
+import { withRetries } from "../transfer/with-retries.ts";
+import type { NamedBucket } from "../format/manifest.ts";
+import { explainOlderNode, takesProperties } from "./restore-route.ts";
+
+/** Returns the properties that `target` has now. Rejects with `bucket-not-empty` if it is of another kind. */
+export async function restoreProperties(
+  client: Client,
+  bucket: NamedBucket,
+  target: string,
+  savedMs: number,
+): Promise<BucketProperties> {
+  const { links = [] } = bucket;
+  const properties = restorableOf(bucket);
+  const path = `/v1/restore/${target}?until=${savedMs}`;
+  const patch = (): Promise<unknown> =>
+    client.ask("PATCH", path, properties).catch(explainOlderNode);
+  const here = (await withRetries(patch, "trying again")) as BucketProperties; // by the node's contract
+  const saved = { ...DEFAULT_BUCKET_PROPERTIES, ...properties };
+  if (kindOf(here) !== kindOf(saved)) throw otherKind(target, here, saved);
+  if (links.length > 0 && here.links.length === 0)
+    note(
+      `bucket ${target} was linked to ${visible(links.join(", "))}; \`hutch link\` links it again`,
+    );
+  if (saved.readOnly && here.readOnly && here.links.length === 0)
+    note(
+      `bucket ${target} is read-only, as in the backup; ` +
+        `\`hutch buckets set ${target} --read-only false\` admits writers`,
+    );
+  if (here.kindChosen === false && !here.strong && bucket.kindChosen === undefined)
+    note(
+      `the backup does not say whether the kind of bucket ${target} was chosen; ` +
+        `a cluster refuses Redis writes to it, unless you ${choiceRemedy(target)}`,
+    );
+  noteKept(target, differencesOf(here, properties));
+  return here;
+}
+
+/** Shows what `restoreProperties` would change, and returns or rejects as it would. */
+export async function previewProperties(
+  client: Client,
+  bucket: NamedBucket,
+  target: string,
+  savedMs: number,
+): Promise<BucketProperties> {
+  const path = `/v1/buckets/${target}`;
+  const here = (await withRetries(() => client.json(path))) as BucketProperties; // by the node's contract
+  const properties = restorableOf(bucket);
+  const differences = differencesOf(here, properties);
+  const isTaking =
+    differences.length === 0 ? undefined : await takesProperties(client, target, savedMs);
+  if (kindOf(here) !== kindOf(bucket)) {
+    // A bucket has another kind than the ordinary one only where it was set so, or by a Redis write.
+    const isSet =
+      Boolean(here.cache) || (here.strong && here.kindChosen !== false) || isTaking === false;
+    if (isSet || (await withRetries(() => isTaken(client, target))))
+      throw otherKind(target, here, bucket);
+  }
+  // An operator stops the writers with `readOnly` before a rollback.
+  const notable = differences.filter(({ name }) => name !== "readOnly");
+  if (isTaking === false) noteKept(target, notable);
+  if (isTaking !== true) return here;
+  const changes = differences.map(({ name, now, saved }) => `${name} ${saved} (now: ${now})`);
+  note(`bucket ${target} would get its saved properties: ${visible(changes.join(", "))}`);
+  return { ...here, ...properties };
+}
+
+/**
+ * The links lead to the partners of the saved cluster, which a copy must not join unasked. The command of an older
+ * release saves the `size` that a newer node shows, which is no property. `kindChosen` is sent only where the node
+ * would not assume it, because a node of 0.11.0 refuses it.
+ */
+function restorableOf(
+  bucket: NamedBucket & { readonly size?: unknown },
+): Partial<BucketProperties> {
+  const { name: _, size: _size, impliedLinks: _notes, links: _links, ...rest } = bucket;
+  const { kindChosen = rest.strong, ...properties } = rest;
+  return kindChosen === properties.strong ? properties : { ...properties, kindChosen };
+}
+
+/** A property with its two values as JSON. */
+interface Difference {
+  readonly name: string;
+  readonly now: string;
+  readonly saved: string;
+}
+
+function differencesOf(
+  here: BucketProperties,
+  properties: Partial<BucketProperties>,
+): readonly Difference[] {
+  return (Object.keys(properties) as (keyof BucketProperties)[])
+    .map((name) => ({
+      name,
+      now: JSON.stringify(here[name]) ?? "unset",
+      saved: JSON.stringify(properties[name]),
+    }))
+    .filter(({ now, saved }) => now !== saved);
+}
+
+function noteKept(target: string, differences: readonly Difference[]): void {
+  const kept = differences.map(({ name, now, saved }) => `${name} ${now} (saved: ${saved})`);
+  if (kept.length > 0) note(`bucket ${target} keeps its properties: ${visible(kept.join(", "))}`);
+}
+
+/** A deleted bucket is no longer listed, and takes the saved kind although its tombstones remain. */
+async function isTaken(client: Client, bucket: string): Promise<boolean> {
+  const { buckets } = await ask(client, "/v1/buckets");
+  if (buckets.some(({ name }) => name === bucket)) return isUsed(client, bucket);
+  // A node also lists no bucket of which only other nodes have keys.
+  return (await client.list(bucket, { limit: 1 })).keys.length > 0;
+}
+
+function otherKind(target: string, here: BucketProperties, saved: BucketProperties): HutchError {
+  return new HutchError(
+    "bucket-not-empty",
+    `Cannot restore into bucket "${target}": it is ${kindOf(here)} here and ${kindOf(saved)} in the backup`,
+  );
+}
+
+function kindOf({ strong, cache }: BucketProperties): string {
+  return cache ? "a cache" : strong ? "strong" : "an ordinary bucket";
+}

@@ -1,0 +1,63 @@
+/** The dated folders of a place: the one for the next backup, and the removal of old ones. */
+
+import { note, visible } from "../../cli/console/terminal.ts";
+import {
+  type Entry,
+  datedName,
+  newestEntry,
+  readCatalogue,
+  removeBackup,
+  timeOfName,
+} from "../catalogue/catalogue.ts";
+import { retentionOf } from "../catalogue/retention.ts";
+import { type BackupSubject, whyNotResumed, writeCheckpoint } from "../format/checkpoint.ts";
+import { type Place, isRefused } from "../places/place.ts";
+import { noteNotContinued } from "./save-progress.ts";
+
+/** The newest folder if its backup can be continued, else a new one. */
+export async function nextFolder(place: Place, subject: BackupSubject, now: Date): Promise<string> {
+  const newest = await newestEntry(place);
+  if (newest !== undefined && (await reopen(newest, subject))) return newest.name;
+  if (newest === undefined || datedName(now) > newest.name) return datedName(now);
+  // The order of the names decides which backup is restored and which ones are removed.
+  note(`hutch: warning: ${newest.name} lies in the future; check the clock of this machine`);
+  return datedName(new Date(timeOfName(newest.name) + 1));
+}
+
+/** A continued backup replaces files, which a retention lock forbids. */
+async function reopen({ place, checkpoint }: Entry, subject: BackupSubject): Promise<boolean> {
+  if (checkpoint === undefined) return false;
+  const why = whyNotResumed(checkpoint, subject);
+  if (why !== undefined) {
+    noteNotContinued(why);
+    return false;
+  }
+  try {
+    await writeCheckpoint(place, { ...checkpoint, run: crypto.randomUUID() });
+    return true;
+  } catch (error) {
+    if (!isRefused(error)) throw error;
+    noteNotContinued(error.message);
+    return false;
+  }
+}
+
+/** Applies `retentionOf`. A locked backup is left to a later run. */
+export async function removeOldBackups(
+  series: Place,
+  newest: string,
+  subject: BackupSubject,
+  count: number,
+): Promise<void> {
+  const catalogue = await readCatalogue(series);
+  const { removed, notes } = retentionOf(catalogue, newest, subject, count, Date.now());
+  for (const text of notes) note(visible(text));
+  for (const { name, place, backup } of removed)
+    try {
+      await removeBackup(place);
+      note(`removed the ${backup === undefined ? "unfinished" : "old"} backup ${name}`);
+    } catch (error) {
+      if (!isRefused(error) || error.data["isLocked"] !== true) throw error;
+      note(`leaving ${name} to a later run: ${visible(error.message)}`);
+    }
+}
