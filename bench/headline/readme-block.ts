@@ -1,4 +1,4 @@
-/** The README's block of figures: a table with two columns for each processor, and where they were measured. */
+/** The generated blocks of figures: docs/figures.md has those of every processor, and the README those of one. */
 import { inMs, median, perSecond, rangeText } from "../support/figures.ts";
 import {
   type OneNodeResult,
@@ -10,31 +10,43 @@ import {
 } from "./results.ts";
 
 const SECTION = /(?<=<!-- headline -->\n)[^]*(?=<!-- \/headline -->)/;
+const README_PROCESSOR = "AMD EPYC";
 const SYSTEMS = ["hutch", "etcd"] as const;
 /** The median of so few runs hides too much, so its cell has their range too. */
 const RANGED_RUNS_MAX = 3;
 
-/** Replaces the text between the README's two markers. */
+/** Gives the README the table of its processor. */
+export function withReadmeTable(readme: string, headlines: readonly Results[]): string {
+  const results = headlines.find((each) => processorOf(each) === README_PROCESSOR);
+  if (results === undefined) throw new Error(`Cannot find the results of ${README_PROCESSOR}`);
+  return withBlock(readme, [tableOf([results]), `Measured on ${captionOf(results)}`]);
+}
+
+/** Gives docs/figures.md the results of every processor. */
 export function withHeadline(
-  readme: string,
+  page: string,
   headlines: readonly Results[],
   oneNodes: readonly OneNodeResult[],
 ): string {
-  if (!SECTION.test(readme)) throw new Error("Cannot find the headline's markers in README.md");
-  const paragraphs = [
+  return withBlock(page, [
     tableOf(headlines),
-    "[`bun run bench headline`](bench/README.md#the-headline) ran the default build:",
-    headlines.map(headlineItemOf).join("\n"),
-    "In [`bun run bench builds`](bench/README.md#the-two-builds), one node with 1 GB on disk holds a p99 of 10 ms:",
+    "[`bun run bench headline`](../bench/README.md#the-headline) ran the default build:",
+    headlines.map((results) => `- On ${captionOf(results)}`).join("\n"),
+    "In [`bun run bench builds`](../bench/README.md#the-two-builds), one node with 1 GB on disk holds a p99 of 10 ms:",
     oneNodes.map(oneNodeItemOf).join("\n"),
-  ];
-  return readme.replace(SECTION, () => `\n${paragraphs.join("\n\n")}\n\n`);
+  ]);
 }
 
 /** One line of the table, given its parts on each processor. A processor that lacks the row has empty cells. */
 export function lineOf(partsByProcessor: readonly (readonly RowResult[])[]): string {
   const cells = partsByProcessor.flatMap((parts) => SYSTEMS.map((system) => cellOf(parts, system)));
   return `| ${labelOf(partsByProcessor.find((parts) => parts.length > 0)!)} | ${cells.join(" | ")} |`;
+}
+
+/** Replaces the text between the page's two markers. */
+function withBlock(page: string, paragraphs: readonly string[]): string {
+  if (!SECTION.test(page)) throw new Error("Cannot find the headline's markers in the page");
+  return page.replace(SECTION, () => `\n${paragraphs.join("\n\n")}\n\n`);
 }
 
 function tableOf(headlines: readonly Results[]): string {
@@ -58,7 +70,7 @@ function cellOf(parts: readonly RowResult[], system: (typeof SYSTEMS)[number]): 
   return `${figures.join(" and ")}${unit}`;
 }
 
-function headlineItemOf(results: Results): string {
+function captionOf(results: Results): string {
   const lines = [...Map.groupBy(results.rows, ({ name }) => name).values()];
   const failures = lines.flatMap(([row]) =>
     SYSTEMS.filter((system) => row![system].failed > 0).map(
@@ -66,7 +78,7 @@ function headlineItemOf(results: Results): string {
         `In "${row!.what}", ${system} failed ${row![system].failed} of ${row![system].calls} calls.`,
     ),
   );
-  return [`- On ${originOf(results)}`, ...failures].join(" ");
+  return [originOf(results), ...failures].join(" ");
 }
 
 function oneNodeItemOf(result: OneNodeResult): string {

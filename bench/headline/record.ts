@@ -1,4 +1,4 @@
-/** Records results with their origin, and writes the README's figures from them. */
+/** Records results with their origin, and writes the manual's figures from them. */
 import { availableParallelism, cpus } from "node:os";
 import { join } from "node:path";
 import { runProgram } from "../support/cleanup.ts";
@@ -29,5 +29,5 @@ export async function record<File extends keyof ResultOfFile>(
   const path = await writeResult(file, result);
   await runProgram([process.execPath, "fmt", path]);
   await runProgram([process.execPath, join(CHECKOUT, "scripts", "manual", "docs.ts")]);
-  console.log(`Wrote ${path}, and the README's figures.`);
+  console.log(`Wrote ${path}, and the manual's figures.`);
 }

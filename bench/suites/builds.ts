@@ -11,7 +11,7 @@
  *
  *   --builds jit,aot    the contestants: these two are built from this checkout, and any other is an executable's path
  *   --keep DIRECTORY    keeps the built stores there, and reuses them
- *   --write             records `held` for the README, as a smoke run if --scale, --hold or --warmup differ
+ *   --write             records `held` for the manual, as a smoke run if --scale, --hold or --warmup differ
  */
 import { resolve } from "node:path";
 import type { Tally } from "../../src/load/tally.ts";
@@ -40,7 +40,7 @@ const SEARCH: Search = { rateMin: 1000, attemptCount: 5 };
 const LEAD_SECONDS = 1;
 const BARE = "a bare Hono handler";
 const FLUSHES = "hutch_store_flushes_total";
-/** The options that the README's figure depends on. */
+/** The options that the manual's figure depends on. */
 const METHOD = { scale: 1, hold: 60, warmup: 15 } as const;
 
 export const suite: Suite = {
@@ -62,7 +62,7 @@ async function measure(driver: Driver): Promise<void> {
       refuse(`Cannot use the build "${name}": want jit, aot or the path of an executable`);
   if (new Set(names).size < names.length) refuse("Cannot use --builds: it names a build twice");
   if (driver.flag("write") && !(names[0] === "jit" && driver.wants("held")))
-    refuse("Cannot use --write: the README needs the row held, with jit as the first build");
+    refuse("Cannot use --write: the manual needs the row held, with jit as the first build");
   const origin = await watchRun(
     Object.entries(METHOD).some(([name, value]) => driver.number(name) !== value),
   );

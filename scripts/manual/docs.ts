@@ -1,7 +1,7 @@
 /** `bun run docs` writes these pages from the code, and `test/docs/reference.test.ts` keeps them current. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { withHeadline } from "../../bench/headline/readme-block.ts";
+import { withHeadline, withReadmeTable } from "../../bench/headline/readme-block.ts";
 import { readResults } from "../../bench/headline/results.ts";
 import { ratios } from "./draw-ratios.ts";
 import { bucketPropertiesPage } from "./reference/bucket-properties.ts";
@@ -16,8 +16,10 @@ const ROOT = join(import.meta.dir, "..", "..");
 
 export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
   "README.md": () =>
+    withReadmeTable(readFileSync(join(ROOT, "README.md"), "utf8"), readResults("results.json")),
+  "docs/figures.md": () =>
     withHeadline(
-      readFileSync(join(ROOT, "README.md"), "utf8"),
+      readFileSync(join(ROOT, "docs/figures.md"), "utf8"),
       readResults("results.json"),
       readResults("one-node.json"),
     ),

@@ -1,6 +1,6 @@
 /**
- * The README's chart, with a panel for each processor on one scale. A bar is the ratio of the table's two figures, and
- * its line is the range of the rounds.
+ * The chart of docs/figures.md, with a panel for each processor on one scale. A bar is the ratio of the table's two
+ * figures, and its line is the range of the rounds.
  */
 import {
   type Results,

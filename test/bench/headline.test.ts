@@ -1,10 +1,10 @@
-/** The README shows the headline's results, and the driver treats its contestants alike. */
+/** The README and the manual show the headline's results, and the driver treats its contestants alike. */
 import { expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ratesOf } from "../../bench/headline/rates.ts";
-import { withHeadline } from "../../bench/headline/readme-block.ts";
+import { withHeadline, withReadmeTable } from "../../bench/headline/readme-block.ts";
 import { readResults, writeResult } from "../../bench/headline/results.ts";
 import { p99Of } from "../../bench/headline/tail.ts";
 import { suite } from "../../bench/suites/headline.ts";
@@ -19,15 +19,26 @@ const oneNodes = readResults("one-node.json");
 const [results] = headlines;
 const [oneNode] = oneNodes;
 const readme = pageText("README.md");
+const manual = pageText("docs/figures.md");
 
-test("the README's table and chart have the results of every row on every processor", () => {
+test("the manual's table and chart have the results of every row on every processor", () => {
   expect(headlines.length).toBeGreaterThan(1);
   for (const { rows } of headlines)
     expect([...new Set(rows.map(({ name }) => name))]).toEqual(suite.rows);
   expect(suite.rows.length).toBeLessThanOrEqual(8);
-  expect(readme).toBe(withHeadline(readme, headlines, oneNodes));
-  expect(readme).toContain("(docs/images/ratios.svg)");
+  expect(manual).toBe(withHeadline(manual, headlines, oneNodes));
+  expect(manual).toContain("(images/ratios.svg)");
   expect(pageText("docs/images/ratios.svg")).toBe(ratios(headlines).toString());
+});
+
+test("the README's table has one processor, and admits a smoke run", () => {
+  expect(readme).toBe(withReadmeTable(readme, headlines));
+  expect(readme).toBe(withReadmeTable(readme, headlines.toReversed()));
+  expect(readme.match(/hutch on /g)).toHaveLength(1);
+  expect(readme).toContain("(docs/figures.md)");
+  const smokeRuns = headlines.map((each) => ({ ...each, isSmokeRun: true }));
+  expect(withReadmeTable(readme, smokeRuns)).toContain("a smoke run");
+  expect(() => withReadmeTable(readme, [])).toThrow("Cannot find the results");
 });
 
 test("a run replaces the result of its own processor and bench, and no other", async () => {
@@ -61,11 +72,11 @@ test("a cell is the median, with the range of three runs, and the caption admits
     isSmokeRun: false,
     rows: [{ what: "wait", unit: "ms", hutch, etcd }],
   };
-  const page = withHeadline(readme, [other], [{ ...oneNode, isSmokeRun: false }]);
+  const page = withHeadline(manual, [other], [{ ...oneNode, isSmokeRun: false }]);
   expect(page).toContain("| wait | 2.00 (1.00 to 9.00) ms | 8.00 ms |");
   expect(page).toContain("hutch failed 3 of 100 calls");
   expect(page).not.toContain("smoke run");
-  expect(withHeadline(readme, [{ ...other, isSmokeRun: true }], [])).toContain("a smoke run");
+  expect(withHeadline(manual, [{ ...other, isSmokeRun: true }], [])).toContain("a smoke run");
   expect(ratios([other]).toString()).toContain(">4.00x<");
 });
 
@@ -82,7 +93,7 @@ test("each processor has its own columns and bars, also if it lacks a row", () =
     { ...results, processor: "A", rows: [row("get", 2, 1)] },
     { ...results, processor: "B(R)", rows: [row("get", 9, 3), row("put", 4, 8)] },
   ];
-  const page = withHeadline(readme, both, oneNodes);
+  const page = withHeadline(manual, both, oneNodes);
   expect(page).toMatch(/hutch on A \| etcd [^|]+\| hutch on B \| etcd /);
   expect(page).toContain("| get | 2/s | 1/s | 9/s | 3/s |\n| put |  |  | 4/s | 8/s |");
   expect(ratios(both).toString()).toMatch(/>A<[^]*>2.00x<[^]*>B<[^]*>3.00x<[^]*>0.50x</);
@@ -99,7 +110,7 @@ test("the p99s of reads and of writes share a line, and each has a bar", () => {
     const hutch = p99Of("hutch", tally, kind);
     return { name: "tail", what: "p99", part: `${kind}s`, unit: "ms", hutch, etcd };
   });
-  const page = withHeadline(readme, [{ ...results, rows }], oneNodes);
+  const page = withHeadline(manual, [{ ...results, rows }], oneNodes);
   expect(page).toContain("| p99, reads and writes | 2.00 and 4.00 ms | 8.00 and 8.00 ms |");
   expect(page.match(/hutch failed 1 of 3 calls/g)).toHaveLength(1);
   expect(ratios([{ ...results, rows }]).toString()).toMatch(
@@ -110,7 +121,7 @@ test("the p99s of reads and of writes share a line, and each has a bar", () => {
 });
 
 test("the rate of one node has its own commit, and admits a smoke run or that no rate held", () => {
-  const pageWith = (fields) => withHeadline(readme, headlines, [{ ...oneNode, ...fields }]);
+  const pageWith = (fields) => withHeadline(manual, headlines, [{ ...oneNode, ...fields }]);
   expect(pageWith({ rate: 4321, bareRate: 6000, commit: "0123abcd" })).toMatch(
     /up to 4,321 .*`0123abcd`.*6,000/,
   );
