@@ -9,7 +9,7 @@ export const COMPRESSED_RECORD_BUGS: readonly PlantedBug[] = [
   bugOfTest(
     "compressed-without-bound",
     "A link counts only the compressed size of its records.",
-    [TESTS, "a link compresses once it is open"],
+    [TESTS, "sends records beyond its bound plain"],
     [LINK, "this.plainBytes += call.plainBytes;", ""],
   ),
   {

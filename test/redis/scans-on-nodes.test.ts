@@ -64,7 +64,7 @@ test.each([
 test("a node of 0.11.0 may ask for the position alone", () => {
   const [cursor] = port(0, ["SCAN", 0, "COUNT", 270]) as Page;
   const [asked, asking] = cluster.nodes;
-  const { body } = asking.ask({ kind: "cursor", body: CURSOR_QUESTION.encode(cursor) }, asked);
+  const { body } = asked.ask({ kind: "cursor", body: CURSOR_QUESTION.encode(cursor) }, asking);
   expect(utf8Text(CURSOR_ANSWER.decode(body))).toBe(KEYS[269]);
 });
 

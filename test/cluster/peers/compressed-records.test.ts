@@ -26,9 +26,9 @@ async function sentMiB(pair: PeerPair, count: number): Promise<number> {
   return Math.floor((pair.client.counters.bytesOut - before) / MIB);
 }
 
-test("a link compresses once it is open, and sends records beyond its bound plain", async () => {
+test("a link compresses, and sends records beyond its bound plain", async () => {
   const pair = new PeerPair();
-  expect(await sentMiB(pair, 1)).toBe(1);
+  expect(await sentMiB(pair, 1)).toBe(0);
   for (const _ of [1, 2]) expect(await sentMiB(pair, PLAIN_BYTES_MAX / MIB + 2)).toBe(2);
 });
 

@@ -131,13 +131,14 @@ describe("peer server: who may connect", () => {
     expect([pair.server.linkCount, pair.server.counters.refusedLinks]).toEqual([0, 1]);
   });
 
-  test("a program that could not read what this node holds is refused", async () => {
+  test("a program before the previous release is refused", async () => {
     const pair = new PeerPair();
-    pair.serverHello = { ...pair.serverHello, versions: { min: 2, max: 3 } };
     const peer = new RawPeer(pair);
-    const refusal = await peer.refusal(peer.connect({ versions: { min: 1, max: 1 } }));
+    const refusal = await peer.refusal(
+      peer.connect({ versions: { min: 1, max: VERSIONS.min - 1 } }),
+    );
     expect(refusal).toStartWith('426 {"code":"version-mismatch"');
-    expect(refusal).toContain('"supported":{"min":2,"max":3}');
+    expect(refusal).toContain(`"supported":${JSON.stringify(VERSIONS)}`);
     expect(await peer.refusal(peer.connect())).toBe("accepted");
   });
 

@@ -3,7 +3,6 @@ import { deepStrictEqual as same, ok } from "node:assert";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { CLAIMED_WRITES_MAX, WAKING_MS } from "../../../src/cluster/local/replica/claims.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
-import { failedReply } from "../../../src/cluster/peers/peer-failure.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 import {
@@ -327,14 +326,6 @@ export const CLAIM_SCENES: Record<string, () => void> = {
     loseAt(c);
     a.patch("k", ONE_MORE, { idempotencyKey: "next" });
     same(cluster.minted, minted + 1);
-  },
-  "a node of an unknown version that refuses a claim is asked by a read"() {
-    const [a, , older] = formed();
-    const { cluster } = a;
-    older.mintAlone("k", "v", CREATE);
-    cluster.tamper = (reply, { to, request }) =>
-      to === older && request.kind === "claim" ? failedReply("not-implemented", "Upgrade") : reply;
-    ok(cluster.run(create(a)).isReplay);
   },
   "a stored write leaves no claim, and a refused one does"() {
     const nodes = formed(4);

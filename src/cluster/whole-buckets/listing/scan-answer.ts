@@ -223,7 +223,7 @@ class ScannedPage {
 }
 
 export function trimmed(stored: Uint8Array, expiredByMs: number): Uint8Array {
-  if (isSingleWithoutExpiry(stored)) return stored;
+  if (expiredByMs === 0 || isSingleWithoutExpiry(stored)) return stored;
   const record = decodeStored(stored);
   const rest = withoutExpired(record, expiredByMs);
   return rest === record ? stored : encodeState(rest);
