@@ -395,7 +395,7 @@ export class Membership {
       (incarnation === record.incarnation && version > record.version);
     this.#compareTables(entry, digest, effects);
     const layoutHash = updates.find((update) => update.kind === "layout")?.hash;
-    // A sender without that hash may run an older version, which compares only records.
+    // A sender that takes the cluster for a small one compares only records.
     if (layoutHash === undefined && this.self.layoutHash !== this.#states.layout.layoutHash)
       this.#renewRecord({}, effects);
     this.#compareTopics(entry, layoutHash, effects);

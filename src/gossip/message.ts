@@ -43,7 +43,6 @@ const MESSAGE_BYTES_MIN = BODY_OFFSET + CLUSTER_ID_BYTES + 1 + 1 + 8 + 8 + 4 + 3
 const KINDS = ["ping", "ack", "ping-request", "indirect-ack", "news"] as const;
 const FLAG_WANTS_RECORD = 1;
 const FLAG_REACHED = 2;
-/** Earlier releases neither set nor read it. */
 const FLAG_CANNOT_CALL = 4;
 
 export type MessageKind = (typeof KINDS)[number];

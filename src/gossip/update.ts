@@ -91,7 +91,7 @@ export const MEMBERS: Message<readonly Member[]> = message(
 
 /** `by` is the node that formed this opinion. Nodes that pass it on do not change the field. */
 const OPINION = struct({ id: node, incarnation: varint, by: node });
-/** The hash of the sender's layout state. It is not passed on. Older versions skip it by its length. */
+/** The hash of the sender's layout state. It is not passed on. */
 export const LAYOUT_HASH_BYTES = 4;
 const LAYOUT = struct({
   length: between(varint, LAYOUT_HASH_BYTES, LAYOUT_HASH_BYTES, "length"),

@@ -15,14 +15,14 @@ import type { WriteRequest } from "./operation.ts";
 /** A full pipeline of these takes as much as a pipeline of `SET`s can (`connection/resp-connection.ts`). */
 export const SMALL_REWRITE_BYTES_MAX = 4096;
 
-/** Marks a command that has not waited, as `OVER_QUOTA_TYPE` marks others. An older node ignores it. */
+/** Marks a command that has not waited, as `OVER_QUOTA_TYPE` marks others. */
 export const IF_SMALL_TYPE = "application/x.hutch-if-small";
 
 export function isOnlyForSmall({ condition, contentType }: WriteRequest): boolean {
   return condition.kind === "command" && contentType === IF_SMALL_TYPE;
 }
 
-/** Turns a command back. The error has a code that older nodes know, because one of them may pass it on. */
+/** Turns a command back. */
 export function expectSmallRewrite(rewrittenBytes: number): void {
   if (rewrittenBytes <= SMALL_REWRITE_BYTES_MAX) return;
   throw new HutchError("value-too-large", "Cannot run the command at once: its value is large", {

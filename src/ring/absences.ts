@@ -34,7 +34,7 @@ const ABSENCE: Field<Absence> = struct({
 });
 const LIST = ascending(ABSENCE, ABSENCES_MAX, ({ id }) => id);
 
-/** The last field of a message. An empty list takes no bytes, so older versions can read such a message. */
+/** The last field of a message. An empty list takes no bytes, as in the states that the first releases have stored. */
 export const TRAILING_ABSENCES: Field<readonly Absence[]> = {
   bytesMin: 0,
   write(writer, absences) {

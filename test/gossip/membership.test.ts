@@ -549,7 +549,7 @@ describe("differences", () => {
     expect(sent(ack)[0]!.updates).toContainEqual(hashed(77)[0]!);
     expect(hear(membership, 2, hashed(78)).stale).toEqual([{ node: idOf(2), topic: "layout" }]);
     expect(membership.self).toBe(self);
-    // An older version sends no hash, and reads only the record.
+    // A node that takes the cluster for a small one sends no hash, and reads only the record.
     hear(membership, 3, []);
     expect(membership.self).toMatchObject({ layoutVersion: 2, layoutHash: 77 });
   });

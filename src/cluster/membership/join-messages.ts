@@ -2,7 +2,7 @@
  * The bodies of the knocks by which a cluster forms (`formation.ts`).
  *
  * Every release reads version 1. Version 2 adds the claim to found a cluster (`founding-claim.ts`) and the current
- * address of a namesake (`lost-directory-guard.ts`). A response has the version of its request. An earlier release
+ * address of a namesake (`lost-directory-guard.ts`). A response has the version of its request. Release 0.10.0
  * refuses version 2, and is asked again with version 1.
  */
 import { readSent } from "../../base/encoding/byte-reader.ts";
@@ -47,7 +47,7 @@ export type JoinRequest = ValueOf<typeof REQUEST> & { readonly isClaiming?: bool
 
 /**
  * A node's uptime: when its previous process was last alive (0 for never) and when the current one started. Unix ms by
- * its own clock. Only the releases up to 27fe801 read it, to decide whether they were down for too long.
+ * its own clock. It has its place on the wire, but no node reads it.
  */
 const LIFE = struct({ beforeMs: varint, startedMs: varint, nowMs: varint });
 

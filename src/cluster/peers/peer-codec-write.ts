@@ -1,9 +1,8 @@
 /**
  * The encoding of a client's write that is forwarded to its coordinator. It carries the whole parsed request.
  *
- *   flags u8          bit 0 delete · bit 1 sloppy · bits 2-3 expiry kind · bits 4-5 condition kind, "command" from
- *                     version 3 on · bit 6 condition "*" · bit 7 patch, from version 2 of the protocol on;
- *                     bits 0 and 7 together are a touch, from version 9 on
+ *   flags u8          bit 0 delete · bit 1 sloppy · bits 2-3 expiry kind · bits 4-5 condition kind ·
+ *                     bit 6 condition "*" · bit 7 patch; bits 0 and 7 together are a touch
  *   consistency       level u8 | n r w pr pw dw as varints
  *   timeoutMs varint
  *   expiry            varint ms, only for `after` and `at`

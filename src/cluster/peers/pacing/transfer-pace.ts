@@ -11,7 +11,6 @@ import type { Clock } from "../../../ports/clock.ts";
 import { type BackgroundPace, REST_MS_MAX } from "./background-pace.ts";
 import { Pace } from "./pace.ts";
 
-/** With a lower limit, a receiver would take the pauses of a sender of 0.5.0 for its death. */
 export const TRANSFER_BYTES_PER_SECOND_MIN = 1024 * 1024;
 
 export class TransferPace {
