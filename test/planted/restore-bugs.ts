@@ -81,8 +81,8 @@ export const RESTORES: readonly PlantedBug[] = [
   }),
   ofExpiry("scan-trims-by-own-clock", "A replica whose clock is ahead hides a live value.", {
     file: "cluster/whole-buckets/listing/scan-answer.ts",
-    find: "trimmed(stored, this.#message.expiredByMs)",
-    replace: "trimmed(stored, this.#clock.wallMs())",
+    find: "new ScannedPage(message,",
+    replace: "new ScannedPage({ ...message, expiredByMs: this.#node.nowMs() },",
   }),
   ofExpiry("early-tombstone-imported", "The export of a wrong clock destroys a live value.", {
     file: "cluster/whole-buckets/imports/unsafe-tombstones.ts",
