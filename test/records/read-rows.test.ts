@@ -444,6 +444,17 @@ describe("text", () => {
     ["UTF-16 with a mark, the other way round", Buffer.from(utf16(table)).swap16()],
   ])("in %s", (_, bytes) => expectRead(bytes, expected));
 
+  test("in UTF-16 without a mark gives records only with its encoding", async () => {
+    for (const text of ["key,value\na,1\n", '{"key":"a","value":"1"}\n']) {
+      const bytes = Buffer.from(text, "utf16le");
+      for (const encoding of ["", "windows-1252"])
+        await expectRead(bytes, [expect.stringContaining("--encoding utf-16le")], { encoding });
+      expect(await read([bytes], { encoding: "utf-16le" })).toEqual([
+        expect.stringMatching(/^\d a=1$/),
+      ]);
+    }
+  });
+
   test("packed by gzip, in one part or several", async () => {
     const [first, second] = [table.slice(0, 9), table.slice(9)].map((part) =>
       Bun.gzipSync(bytesOf(part)),
@@ -462,9 +473,9 @@ describe("text", () => {
     ]);
   });
 
-  test("in another character set ends before any record, with its line and the option that reads it", async () => {
+  test("in another character set ends before any record, with the option that reads it", async () => {
     const bytes = Buffer.from("key,value\na,1\nb,M\xfcller\nc,caf\xe9\n", "latin1");
-    const why = expect.stringMatching(/^line 3 is not UTF-8.* --encoding windows-1252 /);
+    const why = expect.stringMatching(/^the input is not UTF-8.* --encoding windows-1252 /);
     await expectRead(bytes, [why]);
     await expectRead(bytes, ["2 a=1", "3 b=Müller", "4 c=café"], { encoding: "windows-1252" });
   });
@@ -472,16 +483,16 @@ describe("text", () => {
   test("a replacement character of its own stays, and a letter that is cut at the end is refused", async () => {
     await expectRead("key,value\na,\ufffd\n", ["2 a=\ufffd"]);
     await expectRead(bytesOf("key,value\na,\ufffd\nb,é").subarray(0, -1), [
-      expect.stringContaining("line 3 is not UTF-8"),
+      expect.stringContaining("the input is not UTF-8"),
     ]);
   });
 
   test.each([
-    ["PK\x03\x04\x14\0", "save the sheet as CSV"],
+    ["PK\x03\x04\x14\0\xa7", "save it as CSV"],
     ["REDIS0011\xfa", "is the file whole?"],
-    ["k\0e\0y\0,\0", "--encoding utf-16le"],
-    ["\x89PNG\r\n\x1a\n\0\0\0", "nor any text"],
-  ])("%j is told for what it is", async (content, what) => {
+    ["\x89PNG\r\n\x1a\n\0\0\0", "save it as CSV"],
+    ["\xff\xfek\0\0\xd8e\0", "is not UTF-16LE"],
+  ])("%j is refused with advice", async (content, what) => {
     expect(await read([Buffer.from(content, "latin1")])).toEqual([expect.stringContaining(what)]);
   });
 });

@@ -47,7 +47,7 @@ test.each<[name: string, content: string | Uint8Array, expected: string[], refus
   ],
   ["one-bad-row.csv", "key,value\na,Hello, world\nb,2\n", ["b=2"], "line 2"],
   ["open-quote.csv", 'key,value\na,1\nb,"two\nc,3\n', ["a=1"], "line 3"],
-  ["windows.csv", older("key,value\na,1\nb,M\xfcller\n"), [], "line 3 is not UTF-8"],
+  ["windows.csv", older("key,value\na,1\nb,M\xfcller\n"), [], "--encoding windows-1252"],
   [
     "array.json",
     '[{"key":"a","value":"1"},\n {"key":"b","value":{"n":1.10,"m":[]}}]',
@@ -67,7 +67,7 @@ test.each<[name: string, content: string | Uint8Array, expected: string[], refus
     ["b=2"],
     "line 3",
   ],
-  ["sheet.csv", older("PK\x03\x04 sheet"), [], "save the sheet as CSV"],
+  ["sheet.csv", older("PK\x03\x04 \xa7 sheet"), [], "save it as CSV"],
   ["packed.csv.gz", Bun.gzipSync("key,value\na,1\n"), ["a=1"], ""],
 ])("%s", async (name, content, expected, refused) => {
   const file = join(directory, name);
