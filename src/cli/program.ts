@@ -28,7 +28,7 @@ export async function run(args: readonly string[]): Promise<void> {
   try {
     // Without arguments, starts a node and suggests the next steps.
     const words = args.length === 0 ? ["serve", "--welcome", "--development"] : args;
-    await buildProgram(words[0]).parseAsync([...words], { from: "user" });
+    await buildProgram(words[0]).run(words);
   } catch (error) {
     process.exitCode = exitAfter(error);
   }
@@ -61,8 +61,7 @@ export function buildProgram(typed = ""): HutchCommand {
       styleCommandText: (text) => styled("cyan", text),
       styleOptionText: (text) => styled("cyan", text),
     })
-    .showSuggestionAfterError(false)
-    .exitOverride();
+    .showSuggestionAfterError(false);
   // Completions are made from all of them.
   const isAlone =
     typed === "--version" ||

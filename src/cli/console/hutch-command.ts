@@ -1,10 +1,10 @@
 /**
  * A command that reports typing mistakes like any other error: with a sentence and a suggestion.
- * The parser reports the unknown word. The suggestion is chosen by similar spelling, by prefix, and
- * by the names that other programs use.
+ * The parser reports the kind of mistake to `exitOverride`. The suggestion is chosen by similar
+ * spelling, by prefix, and by the names that other programs use.
  */
 
-import { type Argument, Command, type ErrorOptions, type Option } from "commander";
+import { type Argument, Command, type CommanderError, type Option } from "commander";
 import { bucketNameMistake } from "../../base/bucket-name.ts";
 import { atHome, isPathPlaceholder } from "../../base/machine/home.ts";
 import { nearest } from "../../base/text/nearest.ts";
@@ -84,6 +84,26 @@ export class HutchCommand extends Command {
   /** The options for each of whose values the command runs once. */
   #repeated: readonly string[] = [];
 
+  /** The whole command line. Only the program has it, not its commands. */
+  #typed: readonly string[] = [];
+
+  constructor(name?: string) {
+    super(name);
+    this.#reportMistakes();
+  }
+
+  /** The inherited settings include the parent's report of mistakes. */
+  override copyInheritedSettings(parent: Command): this {
+    return super.copyInheritedSettings(parent).#reportMistakes();
+  }
+
+  /** Runs the command that the words name. Rejects with a `CommanderError` after help or the version was printed. */
+  async run(words: readonly string[]): Promise<void> {
+    this.#typed = words;
+    this.#answerHelp(words);
+    await this.parseAsync(words, { from: "user" });
+  }
+
   override createCommand(name?: string): HutchCommand {
     return new HutchCommand(name);
   }
@@ -139,34 +159,53 @@ export class HutchCommand extends Command {
     );
   }
 
-  /** The parser calls this for a mistake, with the offending word in quotes. */
-  override error(message: string, { code = "" }: ErrorOptions = {}): never {
-    const thing = /'(.*)'/s.exec(message)?.[1] ?? "";
-    const flags = thing.replaceAll(/[<>]/g, "");
-    switch (code) {
+  #reportMistakes(): this {
+    return this.configureOutput({ outputError: () => undefined }).exitOverride((exit) => {
+      throw this.#mistakeOf(exit);
+    });
+  }
+
+  #mistakeOf(exit: CommanderError): Error {
+    const { args, options } = this;
+    switch (exit.code) {
+      case "commander.help":
+      case "commander.helpDisplayed":
+      case "commander.version":
+        return exit;
       case "commander.unknownCommand":
-        throw this.#unknownWord(this.args[0]!);
+        return this.#unknownWord(args[0]!);
       case "commander.unknownOption":
-        throw this.#unknownOption(thing);
+        return this.#unknownOption(this.parseOptions(args).unknown[0]!);
       case "commander.excessArguments":
-        throw this.#tooMuch();
-      case "commander.missingArgument":
-        throw new TypingMistake(`\`${this.#path}\` needs ${thing}`, this.#usage);
-      case "commander.missingMandatoryOptionValue":
-        throw new TypingMistake(`\`${this.#path}\` needs ${flags}`, `${this.#usage} ${flags}`);
-      case "commander.optionMissingArgument":
-        throw new TypingMistake(`${flags.split(" ")[0]} needs a value`, flags);
+        return this.#tooMuch();
+      case "commander.missingArgument": {
+        const missing = this.registeredArguments[args.length]!;
+        return new TypingMistake(`\`${this.#path}\` needs ${missing.name()}`, this.#usage);
+      }
+      case "commander.missingMandatoryOptionValue": {
+        const given = this.opts();
+        const flags = flagsOf(
+          options.find((it) => it.mandatory && !(it.attributeName() in given))!,
+        );
+        return new TypingMistake(`\`${this.#path}\` needs ${flags}`, `${this.#usage} ${flags}`);
+      }
+      case "commander.optionMissingArgument": {
+        // Only the last word can lack its value. It may be a group of short options.
+        const last = this.#root.#typed.at(-1)!;
+        const flag = last.startsWith("--") ? last : `-${last.at(-1)}`;
+        const option = options.find(({ long, short }) => flag === long || flag === short)!;
+        return new TypingMistake(`${flag} needs a value`, flagsOf(option));
+      }
       default:
-        throw new TypingMistake(message.replace(/^error: /, ""), `${this.#path} --help`);
+        return new TypingMistake(exit.message.replace(/^error: /, ""), `${this.#path} --help`);
     }
   }
 
-  /**
-   * The parser calls this for `help`. Its own version takes one word, and shows all commands if
-   * that word is unknown.
-   */
-  protected _dispatchHelpCommand(): never {
-    return this.#helpOn(this.args.slice(1));
+  /** The parser's own `help` takes one word, and shows all commands if that word is unknown. */
+  #answerHelp([word, ...rest]: readonly string[]): void {
+    if (word === "help" && this.commands.length > 0) this.#helpOn(rest);
+    const below = this.commands.find((command) => command.name() === word);
+    if (below instanceof HutchCommand) below.#answerHelp(rest);
   }
 
   /** @param words as in `hutch help layout stage` */
@@ -237,9 +276,8 @@ export class HutchCommand extends Command {
 
   /** Returns `meant`, with the value that was typed after `flag` if that was a port. */
   #withPort(flag: string, meant: Option): string {
-    // The parser keeps them, undeclared.
-    const { rawArgs } = this.#root as unknown as { readonly rawArgs: readonly string[] };
-    const [, port = rawArgs[rawArgs.indexOf(flag) + 1] ?? ""] = flag.split("=");
+    const typed = this.#root.#typed;
+    const [, port = typed[typed.indexOf(flag) + 1] ?? ""] = flag.split("=");
     const flags = flagsOf(meant);
     if (!/^\d{1,5}$/.test(port)) return flags;
     return flags
@@ -248,7 +286,7 @@ export class HutchCommand extends Command {
       .replace("PORT", port);
   }
 
-  get #root(): Command {
+  get #root(): HutchCommand {
     return this.parent instanceof HutchCommand ? this.parent.#root : this;
   }
 

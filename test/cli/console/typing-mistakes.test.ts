@@ -10,7 +10,7 @@ import { buildProgram } from "../../../src/cli/program.ts";
 const program = buildProgram();
 
 async function mistakeIn(words: readonly string[]): Promise<TypingMistake> {
-  const thrown = await program.parseAsync(words, { from: "user" }).then(
+  const thrown = await program.run(words).then(
     () => undefined,
     (error: unknown) => error,
   );
@@ -100,6 +100,22 @@ test.each([
   [["list", "My Bucket"], "my-bucket"],
 ])("`hutch %p` is answered with %p", async (words, advice) => {
   expect((await mistakeIn(words)).advice).toBe(advice);
+});
+
+test.each([
+  [["snapshot", "fetch", "--from", "x"], "`hutch snapshot fetch` needs --node NAME"],
+  [["token", "create", "--id", "a"], "`hutch token create` needs --role ROLES"],
+  [["import"], "`hutch import` needs BUCKET"],
+  [["list", "demo", "--limit", "1", "--prefix"], "--prefix needs a value"],
+  [["get", "a/b", "--it's", "--other"], "`hutch get` has no option --it's"],
+  [["put", "a/b", "-5", "--qqqq"], "`hutch put` has no option --qqqq"],
+  [["snapshot", "restore", "x", "--overwrite", "--undelete"], "cannot be used with"],
+])("`hutch %p` is told as %p", async (words, message) => {
+  const thrown = await buildProgram()
+    .run(words)
+    .catch((error: unknown) => error);
+  expect(thrown).toBeInstanceOf(TypingMistake);
+  expect((thrown as TypingMistake).message).toContain(message);
 });
 
 test("what is right is taken as it is", () => {
