@@ -8,6 +8,7 @@ import { isDump } from "../redis/dump/rdb.ts";
 import { BulkGetRows } from "./bulk-get-rows.ts";
 import type { Quoting } from "./cells.ts";
 import { checkDumpEnd, dumpRows } from "./dump-rows.ts";
+import { EXPORT_IN_FULL } from "./dynamodb-response.ts";
 import { beginsTable } from "./heading.ts";
 import { type Escape, EscapedRows } from "./escaped-rows.ts";
 import { JsonRows } from "./json-rows.ts";
@@ -118,6 +119,9 @@ function readerFor(text: string, options: RowOptions): RowReader {
   } = options;
   const [line = ""] = text.trimStart().split(/[\r\n]/, 1);
   if (manifestEntries(line).length > 0) throw appendOnlyRefusal();
+  // Its first item would pass for the heading of a table.
+  if (line.startsWith("$ion_1_0"))
+    throw new HutchError("bad-request", `Cannot read Amazon Ion; ${EXPORT_IN_FULL}`);
   // Text without JSON on any line is a table that lacks its heading, and is refused as such.
   const isTable =
     format === "csv"
