@@ -57,7 +57,15 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
   simulator: { folders: ["*"], packages: ["zod"] },
   // Raw sockets and the clock: real load on a real server.
   load: { folders: ["base"] },
-  backup: { folders: ["*"], packages: ["aws4fetch", ...RUNTIME] },
+  backup: {
+    folders: ["*"],
+    packages: [
+      "aws4fetch",
+      "@aws-sdk/credential-provider-ini",
+      "@aws-sdk/nested-clients/sts",
+      ...RUNTIME,
+    ],
+  },
   cli: { folders: ["*"], packages: ["commander", ...RUNTIME] },
   // Of the rest only what the answers of a node look like.
   ui: {
