@@ -110,7 +110,7 @@ describe("tidy", () => {
     expectNone(circles(source));
   });
 
-  test("code that the simulator runs does not name the real world", () => {
+  test("simulated code does not name the real world, nor the backup engine the terminal", () => {
     expectNone(source.flatMap(globalComplaints));
   });
 
@@ -282,6 +282,8 @@ describe("tidy bites", () => {
     ["src/simulated-world/a.ts", 'import { spawn } from "node:child_process";'],
     ["src/node.ts", 'import { BunDisk } from "./bun/disk.ts";'],
     ["src/cluster/a.ts", 'import { Hono } from "hono";'],
+    ["src/backup/save/a.ts", 'import { note } from "../../cli/console/terminal.ts";'],
+    ["src/backup/save/a.ts", 'import { Option } from "commander";'],
     ["src/cli/a.ts", 'import { z } from "zod";'],
     ["src/storage/a.ts", 'import { xxhash3 } from "hash-wasm";'],
     ["src/base/a.ts", 'import { x } from "../../test/support/x.ts";'],
@@ -373,6 +375,13 @@ describe("tidy bites", () => {
     ]);
     expect(globalComplaints(plant("src/bun/a.ts", line))).toEqual([]);
   });
+
+  test.each(["console.log(x);", "process.stderr.write(x);", "process.exit(1);", "f(Bun.argv);"])(
+    "on the terminal in the backup engine: %s",
+    (line) => {
+      expect(globalComplaints(plant("src/backup/save/a.ts", line))).toHaveLength(1);
+    },
+  );
 
   test.each([
     "// Date.now() is banned",

@@ -46,8 +46,7 @@ export interface Answers {
   readonly "/v1/admin/repair": RepairSummary;
   readonly "/v1/admin/snapshots": { readonly snapshots: readonly KeptSnapshot[] };
   readonly "/v1/buckets": { readonly buckets: readonly ListedBucket[] };
-  /** A node of an older version ignores the parameter, and leaves out `complete`. */
-  readonly "/v1/buckets?complete=true": Answers["/v1/buckets"] & { readonly complete?: boolean };
+  readonly "/v1/buckets?complete=true": Answers["/v1/buckets"] & { readonly complete: boolean };
   readonly "/v1/caches": CacheReport;
   readonly "/v1/links": { readonly links: readonly LinkSummary[] };
 }

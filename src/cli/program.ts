@@ -3,6 +3,7 @@
  * error and the exit code of `exit-codes.ts`.
  */
 import { CommanderError } from "commander";
+import { observeWith } from "../backup/observer/observer.ts";
 import { CHANGE_COMMANDS } from "./commands/change-commands.ts";
 import type { Commands } from "./commands/command-parts.ts";
 import { KEY_COMMANDS } from "./commands/key-commands.ts";
@@ -13,6 +14,7 @@ import { TRIAL_COMMANDS } from "./commands/trial-commands.ts";
 import { briefProgramHelp } from "./console/brief-help.ts";
 import { EXIT, exitCodeOf } from "./console/exit-codes.ts";
 import { HutchCommand } from "./console/hutch-command.ts";
+import { TERMINAL_OBSERVER } from "./console/terminal-observer.ts";
 import { complain, styled } from "./console/terminal.ts";
 
 /** Runs the program and sets the exit code; returns when the command is done. */
@@ -25,6 +27,7 @@ export async function run(args: readonly string[]): Promise<void> {
   });
   // A failed write to standard error cannot be reported anywhere. It must neither stop a node nor change an exit code.
   process.stderr.on("error", () => undefined);
+  observeWith(TERMINAL_OBSERVER);
   try {
     // Without arguments, starts a node and suggests the next steps.
     const words = args.length === 0 ? ["serve", "--welcome", "--development"] : args;

@@ -2,8 +2,8 @@
 import { expect, spyOn, test } from "bun:test";
 import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { travelsReadable } from "../../src/base/machine/this-machine.ts";
 import { serveControl } from "../../src/cli/cluster/cluster-control.ts";
-import { travelsReadable } from "../../src/cli/console/credentials.ts";
 import { writeSecretFile } from "../../src/cli/console/key-file.ts";
 import { createToken } from "../../src/cli/admin/token.ts";
 import { hutch, withDirectory } from "../harness/node-process.ts";

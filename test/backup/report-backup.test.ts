@@ -1,27 +1,26 @@
 /** The time of the last good backup, from `reportBackup()` to the metric of real nodes. */
 import { describe, expect, spyOn, test } from "bun:test";
 import { join } from "node:path";
+import { observeWith } from "../../src/backup/observer/observer.ts";
 import {
   chooseNodes,
   REPORTED_NODES_MAX,
   reportBackup,
 } from "../../src/backup/save/report-backup.ts";
+import { ANSWER_TIMEOUT_MS, connect } from "../../src/cli/console/connect.ts";
 import type { Options } from "../../src/cli/console/option-values.ts";
 import type { BackupKind } from "../../src/administration/reports.ts";
+import { TERMINAL_OBSERVER } from "../../src/cli/console/terminal-observer.ts";
 import { freePort } from "../harness/free-port.ts";
 import { hutch, NodeProcess, withCluster, withDirectory } from "../harness/node-process.ts";
-import { checkOut, lackingHistory } from "../released/program.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
-import { testUnless } from "../harness/skips.ts";
-
-/** A release that does not record backups. */
-const RELEASE = "1f0a7ed";
 
 /** Reports a backup and returns what was written to standard error. */
 async function warningsOf(kind: BackupKind, options: Options): Promise<string> {
+  using _ = observeWith(TERMINAL_OBSERVER);
   const write = spyOn(process.stderr, "write").mockImplementation(() => true);
   try {
-    await reportBackup(kind, options);
+    await reportBackup(connect(options, ANSWER_TIMEOUT_MS), kind);
     return write.mock.calls.map(([text]) => text).join("");
   } finally {
     write.mockRestore();
@@ -84,39 +83,6 @@ describe("reportBackup()", () => {
     const url = `127.0.0.1:${freePort()}`;
     expect(await warningsOf("export", { url })).toContain("no node has recorded its time");
   });
-
-  testUnless(lackingHistory(RELEASE))(
-    "leaves data that an older version opens, and warns of that version",
-    () =>
-      withDirectory(async (directory) => {
-        const checkout = await checkOut(RELEASE, join(directory, "released"));
-        const run = async <Result>(
-          options: { readonly checkout?: string; readonly args?: readonly string[] },
-          body: (node: NodeProcess) => Promise<Result>,
-        ): Promise<Result> => {
-          const node = await NodeProcess.start(join(directory, "n1"), options);
-          try {
-            return await body(node);
-          } finally {
-            await node.end("SIGTERM");
-          }
-        };
-        await run({ checkout }, (node) =>
-          fetch(node.key("demo", "key"), { method: "PUT", body: "value" }),
-        );
-        const seconds = await run({ args: ["--table-version", "1"] }, async ({ url }) => {
-          expect(await warningsOf("export", { url })).toBe("");
-          return lastSuccessSeconds(url, "export");
-        });
-        expect(seconds).toBeGreaterThan(0);
-        await run({ checkout }, async (node) => {
-          expect(await (await fetch(node.key("demo", "key"))).text()).toBe("value");
-          expect((await hutch(["maintain", "compact", "--url", node.url])).exitCode).toBe(0);
-          expect(await warningsOf("export", { url: node.url })).toContain("an older version");
-        });
-        expect(await run({}, ({ url }) => lastSuccessSeconds(url, "export"))).toBe(seconds);
-      }),
-  );
 });
 
 test("chooseNodes() takes a few running nodes of 1,000, across data centres and racks", () => {

@@ -1,9 +1,11 @@
 /** Object storage and the issuers of credentials as mocks. Every address in these tests is that of a mock on loopback. */
 import { afterAll, afterEach, describe, expect, setSystemTime, spyOn, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
+import { observeWith } from "../../src/backup/observer/observer.ts";
 import { S3Place } from "../../src/backup/places/s3-place.ts";
 import { S3Requests } from "../../src/backup/places/s3-requests.ts";
 import { s3SettingsIn } from "../../src/backup/places/s3-settings.ts";
+import { TERMINAL_OBSERVER } from "../../src/cli/console/terminal-observer.ts";
 import { refusal } from "../support/s3-proxy.ts";
 import { Site } from "./fixture.ts";
 
@@ -38,6 +40,7 @@ test.each([
   ["AWS_ENDPOINT_URL_S3", false],
 ])("errors name an endpoint from %s, and a note does so: %p", async (variable, isNoted) => {
   const { url } = mock(() => refusal(404, "NoSuchBucket"));
+  using _ = observeWith(TERMINAL_OBSERVER);
   using written = spyOn(process.stderr, "write").mockReturnValue(true);
   const place = S3Place.open("s3://backups", { ...KEYS, [variable]: url });
   expect(written.mock.calls.join().includes(`${variable} chose the endpoint ${url}`)).toBe(isNoted);

@@ -57,8 +57,13 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
   simulator: { folders: ["*"], packages: ["zod"] },
   // Raw sockets and the clock: real load on a real server.
   load: { folders: ["base"] },
+  // Neither `cli` nor commander: it reads no options.
   backup: {
-    folders: ["*"],
+    folders: [
+      ...["base", "causality", "quorum", "administration", "client", "storage", "bun"],
+      ...["http/text/problem.ts", "cluster/keys/large/large-values.ts"],
+      "cluster/peers/pacing/for-each-concurrently.ts",
+    ],
     packages: [
       "aws4fetch",
       "@aws-sdk/credential-provider-ini",
@@ -104,7 +109,7 @@ const BANNED: readonly (readonly [name: string, pattern: RegExp])[] = [
   ["WeakRef", /\b(?:WeakRef|FinalizationRegistry)\b/g],
   ["AbortSignal.timeout", /\bAbortSignal\s*\.\s*timeout\b/g],
 ];
-const REAL_WORLD = new Set(["backup", "bun", "cli", "load", "ui"]);
+const REAL_WORLD = new Set(["bun", "cli", "load", "ui"]);
 /** They hand the world to what runs in browsers and edge workers, and to what runs inside of Next.js. */
 const REAL_WORLD_FILES = new Set([
   "src/client/platform/web-platform.ts",
@@ -112,6 +117,9 @@ const REAL_WORLD_FILES = new Set([
   "src/client/platform/runtime.ts",
   "src/adapters/next/world.ts",
 ]);
+/** The backup engine leaves these to the commands. */
+const TERMINAL =
+  /(?<![.\w$])console\b|\b(?:process|Bun)\s*\.\s*(?:std(?:in|out|err)|argv|exit\w*)\b/g;
 /** It writes and reads instants, and never asks what time it is. */
 const FILE_OF_DATES = "src/base/text/dates.ts";
 /** The same names inside a browser or a test would be fine; these two are fine nowhere in `src`. */
@@ -290,6 +298,13 @@ export function circles(sources: readonly SourceText[]): string[] {
 }
 
 export function globalComplaints(source: SourceText): string[] {
+  if (folderOf(source.path) === "backup")
+    return hits(
+      source.path,
+      source.code,
+      TERMINAL,
+      "names the terminal; tell the observer instead",
+    );
   if (REAL_WORLD.has(folderOf(source.path)) || REAL_WORLD_FILES.has(source.path)) return [];
   const isOfDates = source.path === FILE_OF_DATES;
   return BANNED.filter(([name]) => !isOfDates || name !== "Date").flatMap(([name, pattern]) =>

@@ -1,8 +1,9 @@
 /** Checks the choice of a backup for `verify` and `restore`, and tells the user of it. */
 
-import { countText, counted } from "../../cli/console/table.ts";
-import { note, visible } from "../../cli/console/terminal.ts";
+import { counted, countText } from "../../base/text/counts.ts";
+import { visible } from "../../base/text/visible.ts";
 import { damageOf } from "../format/manifest.ts";
+import { observer } from "../observer/observer.ts";
 import type { Place } from "../places/place.ts";
 import { type Catalogue, UNDATED } from "./catalogue.ts";
 import { backupAt } from "./chain.ts";
@@ -17,10 +18,11 @@ export async function findFullBackup(
   const choice = choose(catalogue, place.shown, wanted);
   if (choice === undefined) return undefined;
   const { chosen, foreign, notes } = choice;
-  for (const text of notes) note(visible(text));
+  for (const text of notes) observer.note(visible(text));
   if (foreign !== undefined) await expectNoSuccessor(chosen, foreign, wanted.atMs);
   const byThen = wanted.atMs === Infinity ? "" : "by then ";
-  if (chosen.name !== UNDATED) note(`the newest backup ${byThen}is ${visible(chosen.place.shown)}`);
+  if (chosen.name !== UNDATED)
+    observer.note(`the newest backup ${byThen}is ${visible(chosen.place.shown)}`);
   return chosen;
 }
 
@@ -39,8 +41,8 @@ async function expectNoSuccessor(
     );
   // The schedule may also have saved a restore that was interrupted in its second half.
   if (own < earlier && foreign.name < newest.name)
-    note(
-      `hutch: warning: the newest backup has ${counted(own, "key")}, and ${visible(foreign.place.shown)} ` +
+    observer.warn(
+      `the newest backup has ${counted(own, "key")}, and ${visible(foreign.place.shown)} ` +
         `of ${whose} has ${countText(earlier)}; name that one to finish an interrupted restore`,
     );
 }

@@ -2,7 +2,6 @@
 
 import { equalBytes, utf8 } from "../../base/bytes.ts";
 import { rfc3339 } from "../../base/text/dates.ts";
-import { splitAddress } from "../../cli/console/connect.ts";
 import { type Backup, spanOf } from "../format/manifest.ts";
 import type { PointEntry } from "../format/point-manifest.ts";
 import { isDamage } from "../format/saved-file.ts";
@@ -77,7 +76,7 @@ export async function* historyOf(
     else if (moment.key?.state !== "absent") yield moment;
 }
 
-/** The states of these keys, in their order. Each bucket is read once. */
+/** The states of these keys (`BUCKET/KEY`), in their order. Each bucket is read once. */
 export async function findKeys(
   backup: Backup,
   addresses: readonly string[],
@@ -85,8 +84,8 @@ export async function findKeys(
   const savedMs = spanOf(backup.manifest).untilMs;
   const found = addresses.map((): KeyInBackup => ({ state: "absent", written: null }));
   const all = addresses.map((address, index) => {
-    const { bucket, key } = splitAddress(address);
-    return { bucket, key: utf8(key), index };
+    const slash = address.indexOf("/");
+    return { bucket: address.slice(0, slash), key: utf8(address.slice(slash + 1)), index };
   });
   for (const [bucket, keys] of Map.groupBy(all, (one) => one.bucket)) {
     const missing = new Set(keys);

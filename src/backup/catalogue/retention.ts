@@ -1,4 +1,4 @@
-/** Decides which backups `--keep` removes. It reads, removes and prints nothing. */
+/** Decides which old backups are removed. It reads, removes and prints nothing. */
 
 import { type BackupSubject, resumableUntilMs } from "../format/checkpoint.ts";
 import { isSameSelection } from "../format/manifest.ts";

@@ -3,7 +3,6 @@
 import { compareBytes, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { LineReader } from "../../base/encoding/line-reader.ts";
-import { counted, sizeText } from "../../cli/console/table.ts";
 import { firstFormatLargeKeys } from "./first-format.ts";
 import {
   type Backup,
@@ -245,20 +244,4 @@ function parsedAt(line: Uint8Array, name: string, number: number): SavedLine {
     if (!(cause instanceof HutchError)) throw cause;
     throw new HutchError(cause.code, `Cannot use "${name}": line ${number} is damaged`, { cause });
   }
-}
-
-/** `20,000 keys, 12 tombstones, 3 large values, 24 MiB` */
-export function contentsText(contents: readonly BucketContents[]): string {
-  const sum = (of: (one: BucketContents) => number): number =>
-    contents.reduce((all, one) => all + of(one), 0);
-  const [tombstones, large] = [sum((one) => one.tombstones), sum((one) => one.largeValues)];
-  return [
-    counted(
-      sum(({ keys }) => keys),
-      "key",
-    ),
-    ...(tombstones > 0 ? [counted(tombstones, "tombstone")] : []),
-    ...(large > 0 ? [counted(large, "large value")] : []),
-    sizeText(sum(({ file, largeBytes }) => file.bytes + largeBytes)),
-  ].join(", ");
 }

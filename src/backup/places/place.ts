@@ -6,9 +6,10 @@
  */
 
 import { HutchError } from "../../base/errors.ts";
-import { note, visible } from "../../cli/console/terminal.ts";
+import { visible } from "../../base/text/visible.ts";
+import { observer } from "../observer/observer.ts";
 
-/** The folder of a place that `take --to` fills (`snapshots/archive.ts`). */
+/** The folder of a place that holds the uploaded node snapshots (`snapshots/archive.ts`). */
 export const NODE_SNAPSHOTS = "node-snapshots";
 
 export interface Place {
@@ -85,8 +86,8 @@ export async function removeIfAllowed(place: Place, name: string): Promise<void>
     await place.remove(name);
   } catch (error) {
     if (!isRefused(error)) throw error;
-    note(
-      `hutch: warning: ${visible(shownIn(place, name))} stays, because it may not be deleted; it does no harm`,
+    observer.warn(
+      `${visible(shownIn(place, name))} stays, because it may not be deleted; it does no harm`,
     );
   }
 }

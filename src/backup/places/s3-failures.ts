@@ -52,7 +52,7 @@ export function failureOfRefusal(refusal: S3Refusal, permission: string): S3Fail
   return { code, said, advice, isExpired: EXPIRED.test(refusal.name) };
 }
 
-/** `save --keep` removes its unfinished backup from a full storage, so nothing that may be a rate limit counts. */
+/** An unfinished dated backup is removed from a full storage, so nothing that may be a rate limit counts. */
 function isFull(refusal: S3Refusal): boolean {
   const { status, name, message } = refusal;
   if (status === 507 || (status !== 429 && FULL.test(name))) return true;

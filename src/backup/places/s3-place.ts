@@ -9,7 +9,7 @@
 
 import { equalBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { note } from "../../cli/console/terminal.ts";
+import { observer } from "../observer/observer.ts";
 import { PackedSink } from "./packed-file.ts";
 import { type Extent, type FileSink, type Listed, type Place, isRefused } from "./place.ts";
 import { type S3Response, documentIn } from "./s3-documents.ts";
@@ -52,7 +52,7 @@ export class S3Place implements Place {
     const { endpoint } = settings;
     // The AWS command line ignores the other variables, so they may be meant for an application.
     if (endpoint !== undefined && !endpoint.variable.startsWith("AWS_ENDPOINT_URL"))
-      note(
+      observer.note(
         `hutch: ${endpoint.variable} chose the endpoint ${shownEndpoint(endpoint)}; AWS_ENDPOINT_URL overrides it`,
       );
     const requests = new S3Requests(settings);

@@ -5,7 +5,8 @@
 import { AwsV4Signer } from "aws4fetch";
 import { HutchError } from "../../base/errors.ts";
 import { formatDurationMs } from "../../base/text/spellings.ts";
-import { note, visible } from "../../cli/console/terminal.ts";
+import { visible } from "../../base/text/visible.ts";
+import { observer } from "../observer/observer.ts";
 import type { Credentials } from "./s3-credential-source.ts";
 import { S3Credentials } from "./s3-credentials.ts";
 import { type S3Response, refusalIn } from "./s3-documents.ts";
@@ -125,7 +126,7 @@ export class S3Requests {
   #tellOutage({ said }: S3Failure): void {
     if (this.#isOutageTold || this.#patienceMs < S3_PATIENCE_MS) return;
     this.#isOutageTold = true;
-    note(
+    observer.note(
       `the storage fails (${visible(said)}); retrying for up to ${formatDurationMs(S3_PATIENCE_MS)}`,
     );
   }

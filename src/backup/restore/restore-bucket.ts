@@ -2,15 +2,18 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import type { RestoreCounts, RestoreRequest } from "../../administration/restore.ts";
+import type {
+  RestoreCounts,
+  RestoreRequest,
+  RestoreOutcome,
+} from "../../administration/restore.ts";
 import { base64url, utf8Text } from "../../base/bytes.ts";
+import { countText } from "../../base/text/counts.ts";
 import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { homeFolder } from "../../bun/home-folder.ts";
-import { Progress } from "../../cli/console/progress.ts";
-import { countText } from "../../cli/console/table.ts";
-import { note } from "../../cli/console/terminal.ts";
+import { observer } from "../observer/observer.ts";
 import { keyOfLine } from "../transfer/export-lines.ts";
 import { Bookmark, type Subject } from "../transfer/bookmark.ts";
 import type { Coordinators } from "../transfer/coordinators.ts";
@@ -21,7 +24,6 @@ import { type KeyRange, hasAllKeys, matches } from "../transfer/selection.ts";
 import { WITNESSES_MAX, type Witness, Witnesses } from "../transfer/witnesses.ts";
 import { isOfCluster } from "../save/bucket-writer.ts";
 import { LONG_LINE_BYTES, shortened } from "./long-line.ts";
-import type { Preview } from "../../cli/backup/restore-preview.ts";
 import { RestoreRoute } from "./restore-route.ts";
 import { type TimeCounts, heldKeysIn, keysToRollBack } from "./rollback.ts";
 import type { SavedKey, SavedKeys } from "../format/saved-keys.ts";
@@ -49,7 +51,7 @@ export interface BucketResult {
   readonly failed: number;
   /** The saved keys with siblings, of which an `lww` bucket keeps only the newest value. */
   readonly withSiblings?: number;
-  /** With `--changed-since`. */
+  /** With `changedSinceMs`. */
   readonly byTime?: TimeCounts;
   /** The reason why the bucket took no more keys. The counts cover the keys before that. */
   readonly refusal?: string;
@@ -64,6 +66,13 @@ interface Position {
   readonly witnesses?: readonly Witness[];
 }
 
+export interface OutcomeSink {
+  /** It wants the outcome of every key. */
+  readonly isWhole: boolean;
+  add(address: string, outcome: RestoreOutcome): void;
+  drained(): Promise<unknown>;
+}
+
 export interface BucketRun extends RestoreRequest {
   readonly target: string;
   readonly ranges: readonly KeyRange[];
@@ -71,7 +80,7 @@ export interface BucketRun extends RestoreRequest {
   /** The subjects of the bookmarks from which a run resumes. It saves its position under the first. */
   readonly subjects?: readonly (Subject | string)[];
   /** Gets the outcomes of a dry run. */
-  readonly preview?: Preview | undefined;
+  readonly preview?: OutcomeSink | undefined;
 }
 
 type Source = Pick<SavedKeys, "contents" | "sorted" | typeof Symbol.asyncIterator>;
@@ -91,7 +100,7 @@ export class BucketRestore implements Sink<RestoreLine> {
   readonly #bookmarks: readonly Bookmark[];
   readonly #byTime: TimeCounts = { selected: 0, earlier: 0, backdated: 0, suspect: 0 };
   readonly #report = new Report();
-  readonly #progress = new Progress();
+  readonly #progress = observer.gauge();
   #witnesses: Witnesses;
   #readCount = 0;
 
@@ -182,12 +191,14 @@ export class BucketRestore implements Sink<RestoreLine> {
     const saved = position.witnesses ?? (await this.#witnessesAmong(position.done));
     const witnesses = new Witnesses(this.#nodes.given, target, saved);
     if (await witnesses.areLost()) {
-      note(`starting over, because bucket ${target} has lost the keys of the interrupted restore`);
+      observer.note(
+        `starting over, because bucket ${target} has lost the keys of the interrupted restore`,
+      );
       for (const bookmark of this.#bookmarks) bookmark.remove();
       return 0;
     }
     this.#witnesses = witnesses;
-    note(`going on after ${countText(position.done)} keys`);
+    observer.note(`going on after ${countText(position.done)} keys`);
     addCounts(this.#report.counts, position.counts);
     return position.done;
   }

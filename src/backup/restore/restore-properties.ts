@@ -2,10 +2,11 @@
 
 import { HutchError } from "../../base/errors.ts";
 import { choiceRemedy } from "../../administration/unchosen-kind.ts";
+import { visible } from "../../base/text/visible.ts";
 import type { Client } from "../../client/client.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import { ask } from "../../administration/answers.ts";
-import { note, visible } from "../../cli/console/terminal.ts";
+import { observer } from "../observer/observer.ts";
 import { isUsed } from "../transfer/export-lines.ts";
 import { withRetries } from "../transfer/with-retries.ts";
 import type { NamedBucket } from "../format/manifest.ts";
@@ -27,16 +28,16 @@ export async function restoreProperties(
   const saved = { ...DEFAULT_BUCKET_PROPERTIES, ...properties };
   if (kindOf(here) !== kindOf(saved)) throw otherKind(target, here, saved);
   if (links.length > 0 && here.links.length === 0)
-    note(
+    observer.note(
       `bucket ${target} was linked to ${visible(links.join(", "))}; \`hutch link\` links it again`,
     );
   if (saved.readOnly && here.readOnly && here.links.length === 0)
-    note(
+    observer.note(
       `bucket ${target} is read-only, as in the backup; ` +
         `\`hutch buckets set ${target} --read-only false\` admits writers`,
     );
   if (here.kindChosen === false && !here.strong && bucket.kindChosen === undefined)
-    note(
+    observer.note(
       `the backup does not say whether the kind of bucket ${target} was chosen; ` +
         `a cluster refuses Redis writes to it, unless you ${choiceRemedy(target)}`,
     );
@@ -69,7 +70,7 @@ export async function previewProperties(
   if (isTaking === false) noteKept(target, notable);
   if (isTaking !== true) return here;
   const changes = differences.map(({ name, now, saved }) => `${name} ${saved} (now: ${now})`);
-  note(`bucket ${target} would get its saved properties: ${visible(changes.join(", "))}`);
+  observer.note(`bucket ${target} would get its saved properties: ${visible(changes.join(", "))}`);
   return { ...here, ...properties };
 }
 
@@ -108,7 +109,8 @@ function differencesOf(
 
 function noteKept(target: string, differences: readonly Difference[]): void {
   const kept = differences.map(({ name, now, saved }) => `${name} ${now} (saved: ${saved})`);
-  if (kept.length > 0) note(`bucket ${target} keeps its properties: ${visible(kept.join(", "))}`);
+  if (kept.length > 0)
+    observer.note(`bucket ${target} keeps its properties: ${visible(kept.join(", "))}`);
 }
 
 /** A deleted bucket is no longer listed, and takes the saved kind although its tombstones remain. */

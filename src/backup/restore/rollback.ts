@@ -1,5 +1,5 @@
 /**
- * Selects the keys of `--exact` and `--changed-since` by a merge join of the backup with an export of the cluster. Both
+ * Selects the keys of an exact or timed restore by a merge join of the backup with an export of the cluster. Both
  * are in key order, so the memory does not grow with the bucket.
  *
  * Invariants:

@@ -6,21 +6,23 @@
 import { fromBase64url, startsWith, utf8 } from "../../base/bytes.ts";
 import { Semaphore } from "../../base/concurrency/semaphore.ts";
 import { HutchError } from "../../base/errors.ts";
+import { failureText } from "../../base/text/failure-text.ts";
+import { visible } from "../../base/text/visible.ts";
 import type { Client } from "../../client/client.ts";
 import type { DeletionStatus } from "../../client/operations/prefix-deletion.ts";
 import { readJson } from "../../client/wire/readings.ts";
 import { ask } from "../../administration/answers.ts";
-import { connect } from "../../cli/console/connect.ts";
-import { failureText } from "../../cli/console/no-answer.ts";
-import type { Options } from "../../cli/console/option-values.ts";
-import { shellWord } from "../../cli/console/shell-word.ts";
-import { note, visible } from "../../cli/console/terminal.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
+import { observer } from "../observer/observer.ts";
 import { withRetries } from "../transfer/with-retries.ts";
 import type { KeyRange } from "../transfer/selection.ts";
-import type { BucketPlan } from "../../cli/backup/plan.ts";
+import type { BucketRun } from "./restore-bucket.ts";
 
 const NODES_AT_ONCE_MAX = 16;
-const RESPONSE_MS_MAX = 10_000;
+/** The time limit for the client of this search. */
+export const DELETIONS_TIMEOUT_MS = 10_000;
+
+type Restored = Pick<BucketRun, "target" | "ranges">;
 
 interface Job extends DeletionStatus {
   readonly bucket: string;
@@ -30,10 +32,9 @@ interface Job extends DeletionStatus {
 
 /** Describes the first such job, with the command that ends it. A node that does not respond gets a warning. */
 export async function runningDeletion(
-  buckets: readonly BucketPlan[],
-  options: Options,
+  client: Client,
+  buckets: readonly Restored[],
 ): Promise<string | undefined> {
-  const client = connect(options, RESPONSE_MS_MAX);
   const turns = new Semaphore(NODES_AT_ONCE_MAX);
   const searches = (await memberNames(client)).map((node) =>
     turns.run(() => jobAt(client, node, buckets).catch((error) => warnOfSilence(node, error))),
@@ -53,7 +54,7 @@ async function memberNames(client: Client): Promise<readonly (string | undefined
     return nodes.filter(({ state }) => state !== "left").map(({ id }) => id);
   } catch (error) {
     if (!(error instanceof HutchError) || error.code !== "forbidden") throw error;
-    note("the token may not list the nodes, so only one is asked for running deletions");
+    observer.note("the token may not list the nodes, so only one is asked for running deletions");
     return [undefined];
   }
 }
@@ -61,7 +62,7 @@ async function memberNames(client: Client): Promise<readonly (string | undefined
 async function jobAt(
   client: Client,
   node: string | undefined,
-  buckets: readonly BucketPlan[],
+  buckets: readonly Restored[],
 ): Promise<Job | undefined> {
   const headers = node === undefined ? {} : { "X-Node": node };
   for (const { target, ranges } of buckets) {
@@ -83,9 +84,9 @@ function warnOfSilence(node: string | undefined, error: unknown): undefined {
   // Such a node is too old for deletions by prefix, or keeps no data.
   if (error instanceof HutchError && ["no-such-route", "not-implemented"].includes(error.code))
     return;
-  note(
+  observer.warn(
     visible(
-      `hutch: warning: a running deletion on ${node ?? "the node"} would go unnoticed: ${failureText(error)}`,
+      `a running deletion on ${node ?? "the node"} would go unnoticed: ${failureText(error)}`,
     ),
   );
 }

@@ -6,9 +6,9 @@
  */
 
 import { base64url, fromBase64url, joinBytes } from "../../base/bytes.ts";
+import { failureText } from "../../base/text/failure-text.ts";
 import type { Client } from "../../client/client.ts";
-import { failureText } from "../../cli/console/no-answer.ts";
-import { note } from "../../cli/console/terminal.ts";
+import { observer } from "../observer/observer.ts";
 import { withRetries } from "../transfer/with-retries.ts";
 import { wholeExport, wholeLines } from "../transfer/export-lines.ts";
 import type { BucketCheckpoint } from "../format/checkpoint.ts";
@@ -39,13 +39,13 @@ export class BucketSaver {
     this.#waiting = from?.waiting.flatMap((key) => fromBase64url(key) ?? []) ?? [];
   }
 
-  async save(observer: SaveObserver): Promise<BucketContents> {
+  async save(progress: SaveObserver): Promise<BucketContents> {
     for (let isDone = false; !isDone;) {
-      isDone = await withRetries(() => this.#export(observer), "going on", isOfCluster);
+      isDone = await withRetries(() => this.#export(progress), "going on", isOfCluster);
       while (this.#waiting.length > 0) {
         await this.#writer.saveLarge(this.#client, this.#waiting[0]!, Date.now());
         this.#waiting.shift();
-        await observer.advanced(this);
+        await progress.advanced(this);
       }
     }
     return this.#writer.sync();
@@ -60,20 +60,20 @@ export class BucketSaver {
   }
 
   /** Returns whether the export has ended. A failure after some progress does not count against the retries. */
-  async #export(observer: SaveObserver): Promise<boolean> {
+  async #export(progress: SaveObserver): Promise<boolean> {
     const before = this.#lastKey;
     try {
       for await (const { bytes } of wholeLines(
         await wholeExport(this.#client, this.#writer.bucket, before),
       )) {
         await this.#take(bytes);
-        await observer.advanced(this);
+        await progress.advanced(this);
         if (this.#waiting.length >= WAITING_KEYS_MAX) return false;
       }
       return true;
     } catch (error) {
       if (this.#lastKey === before || !isOfCluster(error)) throw error;
-      note(`${failureText(error)}; going on`);
+      observer.note(`${failureText(error)}; going on`);
       return false;
     }
   }

@@ -8,10 +8,11 @@
  */
 
 import type { PointMarker } from "../../administration/recovery-points.ts";
+import { counted } from "../../base/text/counts.ts";
 import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { counted } from "../../cli/console/table.ts";
-import { note, visible } from "../../cli/console/terminal.ts";
+import { visible } from "../../base/text/visible.ts";
+import { observer } from "../observer/observer.ts";
 import { withRetries } from "../transfer/with-retries.ts";
 import { BucketWriter } from "./bucket-writer.ts";
 import {
@@ -63,7 +64,7 @@ export class PointSaver {
    */
   async add(chain: Chain, isEarly = false): Promise<readonly Point[]> {
     const intact = await chain.intactPath(chain.entries, (why) =>
-      note(`hutch: warning: ${visible(why)}; going on from an earlier point`),
+      observer.warn(`${visible(why)}; going on from an earlier point`),
     );
     const { path, level } = this.#covering(chain, intact);
     if (path.length >= PATH_LENGTH_MAX)
@@ -132,7 +133,9 @@ export class PointSaver {
     } catch (error) {
       await place
         .removeAll()
-        .catch((cause: unknown) => note(`the unfinished point stays: ${messageOf(cause)}`));
+        .catch((cause: unknown) =>
+          observer.note(`the unfinished point stays: ${messageOf(cause)}`),
+        );
       throw error;
     }
   }
@@ -144,7 +147,7 @@ export class PointSaver {
     while (await saver.savePage()) {
       if (this.#source.nowMs() - notedMs < PROGRESS_EVERY_MS) continue;
       notedMs = this.#source.nowMs();
-      note(`bucket ${bucket}: ${counted(writer.lineCount, "changed key")} so far`);
+      observer.note(`bucket ${bucket}: ${counted(writer.lineCount, "changed key")} so far`);
     }
     if (writer.lineCount > 0) changes.contents.push(await writer.sync());
     changes.marker = saver.marker;

@@ -9,32 +9,28 @@ import type { Client } from "../../client/client.ts";
 import type { PointService } from "../../administration/findings.ts";
 import type { BackupKind, NodeSummary } from "../../administration/reports.ts";
 import { ask } from "../../administration/answers.ts";
-import { ANSWER_TIMEOUT_MS, connect } from "../../cli/console/connect.ts";
-import type { Options } from "../../cli/console/option-values.ts";
-import { note } from "../../cli/console/terminal.ts";
+import { observer } from "../observer/observer.ts";
 
 /** A larger cluster gets the same number of reports; its other nodes keep their older time, or 0. */
 export const REPORTED_NODES_MAX = 8;
 
 /**
  * Call this once, after the backup is complete. It never rejects: the backup is good whether or not a node records it,
- * so a failure becomes a warning on standard error.
- *
- * @param options the command's options, for the address and the token
+ * so a failure becomes a warning.
  */
 export async function reportBackup(
+  client: Client,
   kind: BackupKind,
-  options: Options,
   service?: PointService,
 ): Promise<void> {
   const query = service
     ? `&everyMs=${Math.ceil(service.everyMs)}&fullFailing=${service.isFullFailing}`
     : "";
   try {
-    await reportToNodes(connect(options, ANSWER_TIMEOUT_MS), kind, query);
+    await reportToNodes(client, kind, query);
   } catch (error) {
-    note(
-      "hutch: warning: the backup is complete, but no node has recorded its time, so the backup " +
+    observer.warn(
+      "the backup is complete, but no node has recorded its time, so the backup " +
         `alerts may fire: ${reasonOf(error)}`,
     );
   }
@@ -53,8 +49,8 @@ async function reportToNodes(client: Client, kind: BackupKind, query: string): P
   const recordedCount = names.length - failures.length;
   if (recordedCount === 0) throw failures[0]?.reason ?? new Error("no node is up");
   if (failures[0] === undefined) return;
-  note(
-    `hutch: warning: only ${recordedCount} of ${names.length} nodes have recorded the time of ` +
+  observer.warn(
+    `only ${recordedCount} of ${names.length} nodes have recorded the time of ` +
       `the backup: ${reasonOf(failures[0].reason)}`,
   );
 }

@@ -1,6 +1,6 @@
 /** The dated folders of a place: the one for the next backup, and the removal of old ones. */
 
-import { note, visible } from "../../cli/console/terminal.ts";
+import { visible } from "../../base/text/visible.ts";
 import {
   type Entry,
   datedName,
@@ -11,6 +11,7 @@ import {
 } from "../catalogue/catalogue.ts";
 import { retentionOf } from "../catalogue/retention.ts";
 import { type BackupSubject, whyNotResumed, writeCheckpoint } from "../format/checkpoint.ts";
+import { observer } from "../observer/observer.ts";
 import { type Place, isRefused } from "../places/place.ts";
 import { noteNotContinued } from "./save-progress.ts";
 
@@ -20,7 +21,7 @@ export async function nextFolder(place: Place, subject: BackupSubject, now: Date
   if (newest !== undefined && (await reopen(newest, subject))) return newest.name;
   if (newest === undefined || datedName(now) > newest.name) return datedName(now);
   // The order of the names decides which backup is restored and which ones are removed.
-  note(`hutch: warning: ${newest.name} lies in the future; check the clock of this machine`);
+  observer.warn(`${newest.name} lies in the future; check the clock of this machine`);
   return datedName(new Date(timeOfName(newest.name) + 1));
 }
 
@@ -51,13 +52,13 @@ export async function removeOldBackups(
 ): Promise<void> {
   const catalogue = await readCatalogue(series);
   const { removed, notes } = retentionOf(catalogue, newest, subject, count, Date.now());
-  for (const text of notes) note(visible(text));
+  for (const text of notes) observer.note(visible(text));
   for (const { name, place, backup } of removed)
     try {
       await removeBackup(place);
-      note(`removed the ${backup === undefined ? "unfinished" : "old"} backup ${name}`);
+      observer.note(`removed the ${backup === undefined ? "unfinished" : "old"} backup ${name}`);
     } catch (error) {
       if (!isRefused(error) || error.data["isLocked"] !== true) throw error;
-      note(`leaving ${name} to a later run: ${visible(error.message)}`);
+      observer.note(`leaving ${name} to a later run: ${visible(error.message)}`);
     }
 }

@@ -8,8 +8,9 @@
  */
 
 import { HutchError } from "../../base/errors.ts";
+import { visible } from "../../base/text/visible.ts";
 import type { Client } from "../../client/client.ts";
-import { note, visible } from "../../cli/console/terminal.ts";
+import { observer } from "../observer/observer.ts";
 import { fateOf } from "../transfer/witnesses.ts";
 import {
   type BackupSubject,
@@ -74,7 +75,9 @@ export class SaveProgress implements SaveObserver {
       found === undefined ? "its checkpoint is unreadable" : whyNotResumed(found, subject);
     const isResumed = found !== undefined && why === undefined;
     if (isResumed)
-      note(`going on with the backup that began at ${new Date(found.startedMs).toISOString()}`);
+      observer.note(
+        `going on with the backup that began at ${new Date(found.startedMs).toISOString()}`,
+      );
     if (bytes !== undefined && why !== undefined) noteNotContinued(why);
     const fresh = { ...subject, startedMs, savedMs: 0, done: [] };
     const progress = new SaveProgress(place, isResumed ? found : fresh);
@@ -102,7 +105,7 @@ export class SaveProgress implements SaveObserver {
     await this.#save(this.interrupted);
     await removeFilesOf(this.#place, discarded).catch((error: unknown) => {
       if (!isRefused(error)) throw error;
-      note(`hutch: warning: files that the backup does not use stay: ${visible(error.message)}`);
+      observer.warn(`files that the backup does not use stay: ${visible(error.message)}`);
     });
   }
 
@@ -117,7 +120,7 @@ export class SaveProgress implements SaveObserver {
       if (!isDamage(error)) throw error;
       why = `its files are damaged (${visible(error.message)})`;
     }
-    note(`bucket ${bucket}: starting over, because ${why}`);
+    observer.note(`bucket ${bucket}: starting over, because ${why}`);
     return false;
   }
 
@@ -130,7 +133,7 @@ export class SaveProgress implements SaveObserver {
     } catch (error) {
       if (!isRefused(error)) throw error;
       this.#canOverwrite = false;
-      note(`the backup goes on without checkpoints: ${visible(error.message)}`);
+      observer.note(`the backup goes on without checkpoints: ${visible(error.message)}`);
     }
   }
 
@@ -162,7 +165,7 @@ export class SaveProgress implements SaveObserver {
 }
 
 export function noteNotContinued(why: string): void {
-  note(`the unfinished backup is not continued: ${visible(why)}`);
+  observer.note(`the unfinished backup is not continued: ${visible(why)}`);
 }
 
 function contentsIn(

@@ -99,8 +99,8 @@ export class SnapshotArchive {
   }
 }
 
-export function openArchive(text: unknown): SnapshotArchive {
-  return new SnapshotArchive(openPlace(String(text)));
+export function openArchive(text: string): SnapshotArchive {
+  return new SnapshotArchive(openPlace(text));
 }
 
 export function bytesOf(nodes: readonly UploadedNode[]): number {

@@ -13,8 +13,8 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { formatDurationMs } from "../../base/text/spellings.ts";
 import { forEachConcurrently } from "../../cluster/peers/pacing/for-each-concurrently.ts";
+import { observer } from "../observer/observer.ts";
 import { shownIn } from "../places/place.ts";
-import { note } from "../../cli/console/terminal.ts";
 import { PENDING_SUFFIX, type SnapshotArchive } from "./archive.ts";
 import { decodeNeeded } from "./manifest.ts";
 import { objectOf } from "./node-objects.ts";
@@ -34,7 +34,8 @@ export async function waitForRemovals({ removals, shown }: SnapshotArchive): Pro
   for (let polls = 0; polls * POLL_MS < WAIT_MS_MAX; polls++) {
     const announced = await Array.fromAsync(removals.list());
     if (announced.every(({ modifiedMs }) => Date.now() - modifiedMs > ANNOUNCEMENT_MS_MAX)) return;
-    if (polls === 0) note(`waiting for another command that removes snapshots from ${shown}`);
+    if (polls === 0)
+      observer.note(`waiting for another command that removes snapshots from ${shown}`);
     await Bun.sleep(POLL_MS);
   }
   throw new HutchError(

@@ -7,9 +7,9 @@
  */
 import { HutchError } from "../../base/errors.ts";
 import { forEachConcurrently } from "../../cluster/peers/pacing/for-each-concurrently.ts";
+import { observer } from "../observer/observer.ts";
 import { removeIfAllowed } from "../places/place.ts";
 import type { SavedFile } from "../format/saved-file.ts";
-import { Progress } from "../../cli/console/progress.ts";
 import { MANIFEST_SUFFIX, PENDING_SUFFIX, type SnapshotArchive } from "./archive.ts";
 import { type Manifest, encodeManifest, encodeNeeded, objectName } from "./manifest.ts";
 import { storeObject, storedObjects } from "./node-objects.ts";
@@ -84,7 +84,7 @@ async function transfer(archive: SnapshotArchive, uploads: readonly NodeUpload[]
     lacking.map((file) => ({ source, file })),
   );
   const totalBytes = sumOf(transfers.map(({ file }) => file));
-  const progress = new Progress();
+  const progress = observer.gauge();
   let doneBytes = 0;
   let hasFailed = false;
   try {

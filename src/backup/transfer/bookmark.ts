@@ -8,9 +8,9 @@
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
+import { observer } from "../observer/observer.ts";
 import { withRetries } from "./with-retries.ts";
 import { ask } from "../../administration/answers.ts";
-import { note } from "../../cli/console/terminal.ts";
 
 /** An older export or backup starts anew: a nightly run must not pass off the keys of last night as its own. */
 export const RESUMED_AGE_MS_MAX = 20 * 3_600_000;
@@ -58,7 +58,7 @@ export class Bookmark {
   save(place: unknown): void {
     if (this.isKept) this.#write(`${JSON.stringify({ subject: this.#subject, place })}\n`);
     if (this.isKept || this.#isSaid) return;
-    note(`an interrupted run cannot be resumed: ${this.#whyNone}`);
+    observer.note(`an interrupted run cannot be resumed: ${this.#whyNone}`);
     this.#isSaid = true;
   }
 

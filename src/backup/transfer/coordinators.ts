@@ -5,12 +5,10 @@
  * As in `hutch top`, the token goes only to the addresses that the cluster names, with the given protocol and
  * authorities. A node gets keys only after it has shown the id of the same cluster.
  */
+import { travelsReadable } from "../../base/machine/this-machine.ts";
 import { Client, type Send } from "../../client/client.ts";
 import { nodeUrl, socketOf } from "../../client/wire/node-url.ts";
 import { ask } from "../../administration/answers.ts";
-import { urlsFrom } from "../../cli/console/connect.ts";
-import { sendAs, travelsReadable } from "../../cli/console/credentials.ts";
-import type { Options } from "../../cli/console/option-values.ts";
 
 /** A few pages fill the group commits of one node. */
 const PAGES_MIN = 3;
@@ -35,10 +33,6 @@ export class Coordinators {
     this.given = new Client({ urls, send });
     this.send = send;
     this.#urls = urls;
-  }
-
-  static of(options: Options): Coordinators {
-    return new Coordinators(urlsFrom(options), sendAs(options));
   }
 
   /** The limit on pages in flight. */

@@ -9,7 +9,7 @@
  * - Two pages that share a key are never in flight together, so the records of a key keep their order.
  * - A page with an increment is in flight alone, so an interruption leaves at most one such page unsettled.
  */
-import { notesDrained } from "../../cli/console/terminal.ts";
+import { observer } from "../observer/observer.ts";
 import type { Coordinators } from "./coordinators.ts";
 import { type Line, Page, type Route } from "./page.ts";
 
@@ -73,7 +73,7 @@ export class Pipeline<Item extends Line> {
     const next = this.#flying[0]?.page ?? waiting;
     if (next !== undefined) await this.#sink.checkpoint(next.lines[0]!, page);
     // Every failure is printed, so a slow reader of the report has to slow the transfer down.
-    await notesDrained();
+    await observer.drained();
   }
 }
 

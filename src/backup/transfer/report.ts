@@ -6,8 +6,9 @@ import {
   type RestoreOutcome,
   noCounts,
 } from "../../administration/restore.ts";
-import { countText, counted } from "../../cli/console/table.ts";
-import { note, visible } from "../../cli/console/terminal.ts";
+import { counted, countText } from "../../base/text/counts.ts";
+import { visible } from "../../base/text/visible.ts";
+import { observer } from "../observer/observer.ts";
 
 const CHANGES: Partial<Record<RestoreOutcome, string>> = {
   overwritten: "over a live value",
@@ -28,7 +29,7 @@ export class Report {
 
   fail(name: string, why: string): void {
     this.failed++;
-    note(visible(`${name}: ${why}`));
+    observer.note(visible(`${name}: ${why}`));
   }
 }
 

@@ -1,14 +1,12 @@
-/** The buckets and keys that `--bucket`, `--prefix` and `--key` select. Each of them may be repeated. */
+/** The selected buckets and keys of a restore. */
 
 import { compareBytes, equalBytes, startsWith, utf8 } from "../../base/bytes.ts";
-import { splitAddress } from "../../cli/console/connect.ts";
-import { type Options, allValues } from "../../cli/console/option-values.ts";
-import { visible } from "../../cli/console/terminal.ts";
+import { visible } from "../../base/text/visible.ts";
 
 /** One key, or all keys with a prefix. */
 export class KeyRange {
   readonly start: Uint8Array;
-  /** The value of its option. */
+  /** The prefix, or `BUCKET/KEY`. */
   readonly typed: string;
   /** Given for a single key. */
   readonly bucket: string | undefined;
@@ -33,18 +31,21 @@ export class KeyRange {
 export class Selection {
   /** Empty for all buckets. */
   readonly buckets: readonly string[];
-  /** The values of `--key`. */
+  /** The single keys, as `BUCKET/KEY`. */
   readonly addresses: readonly string[];
   /** In key order, and disjoint within a bucket. There is at least one. */
   readonly ranges: readonly KeyRange[];
 
-  constructor(options: Options) {
-    this.addresses = allValues(options, "key");
-    const keys = this.addresses.map((address) => new KeyRange(address, splitAddress(address)));
-    const named = allValues(options, "bucket").flatMap((names) => names.split(","));
+  /** Single keys take the place of prefixes. */
+  constructor(
+    named: readonly string[],
+    keys: readonly KeyRange[],
+    wantedPrefixes: readonly string[],
+  ) {
+    this.addresses = keys.map(({ typed }) => typed);
     this.buckets = [...new Set([...named, ...keys.map(({ bucket }) => bucket!)])];
-    const prefixes = outermost(allValues(options, "prefix")).map((prefix) => new KeyRange(prefix));
-    this.ranges = (keys.length > 0 ? keys : prefixes).sort((a, b) =>
+    const prefixes = outermost(wantedPrefixes).map((prefix) => new KeyRange(prefix));
+    this.ranges = (keys.length > 0 ? keys : prefixes).toSorted((a, b) =>
       compareBytes(a.start, b.start),
     );
   }

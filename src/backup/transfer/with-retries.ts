@@ -1,8 +1,8 @@
 /** Retries with backoff after failures caused by a node that is down or busy. */
 
+import { failureText } from "../../base/text/failure-text.ts";
 import { isAwayOrBusy } from "../../client/transport/retry.ts";
-import { failureText } from "../../cli/console/no-answer.ts";
-import { note } from "../../cli/console/terminal.ts";
+import { observer } from "../observer/observer.ts";
 
 /** The pauses add up to about a minute: long enough for a restart, short enough for a person. */
 const ATTEMPTS_MAX = 16;
@@ -26,7 +26,7 @@ export async function withRetries<Result>(
     } catch (error) {
       if (!shouldRetry(error) || failures >= ATTEMPTS_MAX) throw error;
       const pauseMs = Math.min(PAUSE_MS_MIN * 2 ** (failures - 1), PAUSE_MS_MAX);
-      if (next !== "") note(`${failureText(error)}; ${next} in ${pauseMs} ms`);
+      if (next !== "") observer.note(`${failureText(error)}; ${next} in ${pauseMs} ms`);
       await Bun.sleep(pauseMs);
     }
   }

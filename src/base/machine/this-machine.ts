@@ -31,3 +31,9 @@ export function pastProxy(url: string): { readonly proxy?: false } {
 
 const HERE = { proxy: false } as const;
 const ELSEWHERE = {};
+
+/** Whether traffic to this URL leaves the machine unencrypted. */
+export function travelsReadable(url: string): boolean {
+  const { protocol, hostname } = new URL(url);
+  return protocol === "http:" && !isLoopback(hostname) && !isEverywhere(hostname);
+}

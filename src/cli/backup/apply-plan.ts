@@ -2,7 +2,8 @@
 
 import { HutchError } from "../../base/errors.ts";
 import { noCounts } from "../../administration/restore.ts";
-import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
+import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";
+import { sendAs } from "../console/credentials.ts";
 import type { Options } from "../console/option-values.ts";
 import { counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
@@ -46,7 +47,7 @@ class PlanRun {
     this.#isDryRun = isDryRun;
     this.#listsAllKeys = options["list"] === true;
     this.#client = connect(options, ANSWER_TIMEOUT_MS);
-    this.#nodes = Coordinators.of(options);
+    this.#nodes = new Coordinators(urlsFrom(options), sendAs(options));
   }
 
   async run(): Promise<Result> {

@@ -8,8 +8,8 @@ import type { ClusterSummary } from "../../administration/reports.ts";
 import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { ask } from "../../administration/answers.ts";
+import { failureText } from "../../base/text/failure-text.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
-import { failureText } from "../console/no-answer.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { note, print, visible } from "../console/terminal.ts";
 import { type Entry, newestEntry } from "../../backup/catalogue/catalogue.ts";
@@ -25,9 +25,9 @@ import type { Place } from "../../backup/places/place.ts";
 import { PointSaver } from "../../backup/save/point-saver.ts";
 import { reportBackup } from "../../backup/save/report-backup.ts";
 import { removeOldBackups } from "../../backup/save/rotation.ts";
+import { contentsText } from "./contents-text.ts";
 import { expectBuckets, selectedBuckets, selectionIn } from "./save-selection.ts";
 import { expectNoBackupIn, saveDated } from "./save.ts";
-import { contentsText } from "../../backup/format/saved-keys.ts";
 
 const PAGE_TIMEOUT_MS = 120_000;
 /** The rest of the limit is for the points during the scan of the next full backup. */
@@ -228,8 +228,8 @@ export class ChainKeeper {
     const everyMs = this.#everyMs;
     const isFullFailing = isFullLate || this.#hasFullFailed;
     await reportBackup(
+      connect(this.#options, ANSWER_TIMEOUT_MS),
       "point",
-      this.#options,
       everyMs === undefined ? undefined : { everyMs, isFullFailing },
     );
   }

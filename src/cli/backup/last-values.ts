@@ -1,7 +1,7 @@
 /** `--key K --undelete` without a time: finds the backup or point that has the last values of deleted keys. */
 
 import { HutchError } from "../../base/errors.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import type { Catalogue } from "../../backup/catalogue/catalogue.ts";
 import { backupAt } from "../../backup/catalogue/chain.ts";
 import { ambiguous } from "../../backup/catalogue/choice.ts";

@@ -1,7 +1,7 @@
 /** The backups of a place as a table, and with `--key` what each of them holds of one key. */
 
 import { rfc3339 } from "../../base/text/dates.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { type Column, countText, counted, sizeText, tableLines } from "../console/table.ts";
 import { visible } from "../console/terminal.ts";
 import type { Entry } from "../../backup/catalogue/catalogue.ts";

@@ -7,7 +7,7 @@
 import { HutchError } from "../../base/errors.ts";
 import { rfc3339 } from "../../base/text/dates.ts";
 import { type Options, allValues, flagOf } from "../console/option-values.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import type { Selection } from "../../backup/transfer/selection.ts";
 import type { Entry } from "../../backup/catalogue/catalogue.ts";
 import type { Chain } from "../../backup/catalogue/chain.ts";

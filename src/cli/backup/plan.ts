@@ -5,9 +5,9 @@
 
 import { HutchError } from "../../base/errors.ts";
 import type { RestoreMode } from "../../administration/restore.ts";
-import { checkBucket } from "../console/connect.ts";
-import type { Options } from "../console/option-values.ts";
-import { type KeyRange, Selection, hasAllKeys } from "../../backup/transfer/selection.ts";
+import { checkBucket, splitAddress } from "../console/connect.ts";
+import { type Options, allValues } from "../console/option-values.ts";
+import { Selection, hasAllKeys, KeyRange } from "../../backup/transfer/selection.ts";
 import type { Backup, NamedBucket } from "../../backup/format/manifest.ts";
 import type { RestoreSource } from "./restore-source.ts";
 import { SavedKeys } from "../../backup/format/saved-keys.ts";
@@ -37,7 +37,11 @@ export interface Plan extends RestoreSource {
 }
 
 export function wishOf(options: Options): Wish {
-  const selection = new Selection(options);
+  const selection = new Selection(
+    allValues(options, "bucket").flatMap((names) => names.split(",")),
+    allValues(options, "key").map((address) => new KeyRange(address, splitAddress(address))),
+    allValues(options, "prefix"),
+  );
   checkSelection(selection, options);
   const target = options["as"] === undefined ? undefined : String(options["as"]);
   return { mode: modeOf(options), selection, target };

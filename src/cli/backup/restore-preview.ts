@@ -1,6 +1,7 @@
 /** Names the keys that a dry run would change: the first few as notes, or with `--list` all on standard output. */
 
 import type { RestoreOutcome } from "../../administration/restore.ts";
+import type { OutcomeSink } from "../../backup/restore/restore-bucket.ts";
 import { countText } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 
@@ -13,7 +14,7 @@ const ACTIONS: Partial<Record<RestoreOutcome, string>> = {
   removed: "delete",
 };
 
-export class Preview {
+export class Preview implements OutcomeSink {
   readonly isWhole: boolean;
   #count = 0;
   #written: Promise<unknown> = Promise.resolve();

@@ -9,7 +9,7 @@ import { spanText } from "../console/progress.ts";
 import { note, visible } from "../console/terminal.ts";
 import { timeIfGiven } from "../console/time-option.ts";
 import { withRetries } from "../../backup/transfer/with-retries.ts";
-import { Selection } from "../../backup/transfer/selection.ts";
+import type { Selection } from "../../backup/transfer/selection.ts";
 import { type Catalogue, noBackup, readCatalogue } from "../../backup/catalogue/catalogue.ts";
 import { backupAt } from "../../backup/catalogue/chain.ts";
 import { findFullBackup } from "../../backup/catalogue/find-backup.ts";
@@ -32,14 +32,17 @@ export interface RestoreSource {
 }
 
 /** A backup from after `--changed-since` has the changes that are to be undone, so an earlier one is preferred. */
-export async function chooseSource(place: Place, options: Options): Promise<RestoreSource> {
+export async function chooseSource(
+  place: Place,
+  { buckets, addresses }: Selection,
+  options: Options,
+): Promise<RestoreSource> {
   const atMs = pastTimeIfGiven(options, "at");
   const changedSinceMs = pastTimeIfGiven(options, "changedSince");
   const timeMs = atMs ?? changedSinceMs;
   const catalogue = await readCatalogue(place);
   if (!catalogue.some(({ backup }) => backup))
     throw catalogue.find(({ fault }) => fault)?.fault ?? (await nothingToRestore(place));
-  const { buckets, addresses } = new Selection(options);
   const clusterId = await targetClusterId(options);
   const isReplacing = options["exact"] === true || options["overwrite"] === true;
   const findBy = async (byMs = Infinity): Promise<Backup> => {

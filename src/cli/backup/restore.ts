@@ -11,7 +11,7 @@ import { ask } from "../../administration/answers.ts";
 import { confirm } from "../console/confirm.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { counted } from "../console/table.ts";
 import { note, print, visible } from "../console/terminal.ts";
 import { withRetries } from "../../backup/transfer/with-retries.ts";
@@ -27,13 +27,13 @@ import { applyPlan, previewPlan } from "./apply-plan.ts";
 import { expectSavedBuckets } from "./missing-bucket.ts";
 import { type Plan, listed, planOf, wishOf } from "./plan.ts";
 import { type Result, changedCount, expectWhole } from "./restore-result.ts";
-import { runningDeletion } from "../../backup/restore/running-deletions.ts";
+import { runningDeletion, DELETIONS_TIMEOUT_MS } from "../../backup/restore/running-deletions.ts";
 
 export async function restoreSnapshot(source: string, options: Options): Promise<void> {
   const wish = wishOf(options);
   const { mode, selection } = wish;
   const place = openPlace(source);
-  const chosen = await chooseSource(place, options);
+  const chosen = await chooseSource(place, selection, options);
   const { backup } = chosen;
   await expectSavedBuckets(chosen, selection, options);
   const plan = planOf(chosen, wish);
@@ -81,7 +81,7 @@ export async function restoreSnapshot(source: string, options: Options): Promise
 }
 
 async function checkDeletions(plan: Plan, options: Options, isDryRun: boolean): Promise<void> {
-  const obstacle = await runningDeletion(plan.buckets, options);
+  const obstacle = await runningDeletion(connect(options, DELETIONS_TIMEOUT_MS), plan.buckets);
   if (obstacle === undefined) return;
   if (!isDryRun) throw new HutchError("data-refused", `Cannot restore: ${obstacle}`);
   note(`hutch: warning: ${obstacle}`);

@@ -1,10 +1,10 @@
 /** `save --bucket`: the buckets of a partial backup. */
 
 import { HutchError } from "../../base/errors.ts";
-import { checkBucket } from "../console/connect.ts";
+import { checkBucket, connect } from "../console/connect.ts";
 import { type Options, allValues } from "../console/option-values.ts";
 import { note } from "../console/terminal.ts";
-import { allBuckets } from "../../backup/save/bucket-list.ts";
+import { allBuckets, LIST_TIMEOUT_MS } from "../../backup/save/bucket-list.ts";
 import type { BackupScope, NamedBucket } from "../../backup/format/manifest.ts";
 
 type Only = BackupScope["only"];
@@ -16,7 +16,8 @@ export function selectionIn(options: Options): Only {
 
 /** A misspelt name must not give an empty backup, which `--keep` would count. */
 export async function expectBuckets(only: Only, options: Options): Promise<void> {
-  const [missing] = only === undefined ? [] : missingOf(only, await allBuckets(options));
+  const [missing] =
+    only === undefined ? [] : missingOf(only, await allBuckets(connect(options, LIST_TIMEOUT_MS)));
   if (missing === undefined) return;
   throw new HutchError(
     "usage",
@@ -29,7 +30,7 @@ export async function selectedBuckets(
   only: Only,
   options: Options,
 ): Promise<readonly NamedBucket[]> {
-  const all = await allBuckets(options);
+  const all = await allBuckets(connect(options, LIST_TIMEOUT_MS));
   if (only === undefined) return all;
   for (const name of missingOf(only, all)) note(`hutch: warning: bucket ${name} no longer exists`);
   return all.filter(({ name }) => only.includes(name));

@@ -33,14 +33,10 @@ import { type Place, shownIn } from "../../backup/places/place.ts";
 import { reportBackup } from "../../backup/save/report-backup.ts";
 import type { BackupSubject } from "../../backup/format/checkpoint.ts";
 import { SaveProgress } from "../../backup/save/save-progress.ts";
+import { contentsText } from "./contents-text.ts";
 import { expectBuckets, selectedBuckets, selectionIn } from "./save-selection.ts";
 import { type SavedFile, isDamage, storedNamesOf } from "../../backup/format/saved-file.ts";
-import {
-  SavedKeys,
-  contentsText,
-  durableNames,
-  largeKeysIn,
-} from "../../backup/format/saved-keys.ts";
+import { SavedKeys, durableNames, largeKeysIn } from "../../backup/format/saved-keys.ts";
 
 export interface FullBackup extends BackupScope {
   readonly cluster: ClusterSummary;
@@ -132,7 +128,7 @@ async function saveTo(place: Place, full: FullBackup, options: Options): Promise
   await progress.remove();
   note(`in all: ${contentsText(contents)}`);
   print(`saved ${counted(buckets.length, "bucket")} to ${place.shown}`);
-  if (only === undefined) await reportBackup("export", options);
+  if (only === undefined) await reportBackup(connect(options, ANSWER_TIMEOUT_MS), "export");
 }
 
 async function discard(place: Place): Promise<void> {

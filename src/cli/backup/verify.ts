@@ -9,7 +9,8 @@ import { type Chain, lastGoodText } from "../../backup/catalogue/chain.ts";
 import type { Candidate } from "../../backup/catalogue/choice.ts";
 import type { Backup } from "../../backup/format/manifest.ts";
 import { isDamage } from "../../backup/format/saved-file.ts";
-import { SavedKeys, contentsText, verifyLayer } from "../../backup/format/saved-keys.ts";
+import { SavedKeys, verifyLayer } from "../../backup/format/saved-keys.ts";
+import { contentsText } from "./contents-text.ts";
 
 /** Further damaged buckets are only counted. */
 const DAMAGED_SHOWN_MAX = 20;

@@ -4,7 +4,7 @@ import type { NodePlan } from "./cluster-plan.ts";
 import type { ChildNode } from "./crew.ts";
 import { asCalled, nodeStyle, print, styled } from "../console/terminal.ts";
 import { terminalWidth } from "../console/screen.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { type Column, tableLines } from "../console/table.ts";
 
 export function showScreen(nodes: readonly ChildNode[]): void {

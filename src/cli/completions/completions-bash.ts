@@ -1,7 +1,7 @@
 /** The completion script for bash 4 and later; it needs nothing else, `bash-completion` neither. */
 
 import type { CommandNode } from "./command-tree.ts";
-import { quoted } from "../console/shell-word.ts";
+import { quoted } from "../../base/text/shell-word.ts";
 
 const WALK = `# Completions of hutch for bash, made by \`hutch completions bash\`.
 _hutch() {

@@ -1,7 +1,7 @@
 /** The completion script for zsh, with a word about each command and option; a file `_hutch` in `$fpath`. */
 
 import { type CommandNode, type OptionNode, shortly } from "./command-tree.ts";
-import { quoted } from "../console/shell-word.ts";
+import { quoted } from "../../base/text/shell-word.ts";
 
 const WALK = `_hutch_fill() {
   case "$1" in

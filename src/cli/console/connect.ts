@@ -12,7 +12,7 @@ import { ask } from "../../administration/answers.ts";
 import { sendAs } from "./credentials.ts";
 import { requireClusterOf } from "./same-cluster.ts";
 import { configFrom, ownVariable } from "./setting-options.ts";
-import { shellWord } from "./shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { TypingMistake } from "./terminal.ts";
 import type { Options } from "./option-values.ts";
 

@@ -8,7 +8,7 @@
  */
 import { HutchError } from "../../base/errors.ts";
 import { atHome } from "../../base/machine/home.ts";
-import { isEverywhere, isLoopback, pastProxy } from "../../base/machine/this-machine.ts";
+import { pastProxy, travelsReadable } from "../../base/machine/this-machine.ts";
 import type { Send } from "../../client/client.ts";
 import { socketOf } from "../../client/wire/node-url.ts";
 import { homeFolder } from "../../bun/home-folder.ts";
@@ -77,12 +77,6 @@ function warnOfReadable(url: string): void {
   if (hasWarned || !travelsReadable(url)) return;
   hasWarned = true;
   note("hutch: the token can be read on its way; use an https:// address");
-}
-
-/** Whether traffic to this URL leaves the machine unencrypted. */
-export function travelsReadable(url: string): boolean {
-  const { protocol, hostname } = new URL(url);
-  return protocol === "http:" && !isLoopback(hostname) && !isEverywhere(hostname);
 }
 
 /**

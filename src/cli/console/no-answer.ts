@@ -2,7 +2,6 @@
  * Explains why a node did not respond, and the remedy, to users at a terminal. The runtime's
  * messages are for programmers.
  */
-import { messageOf } from "../../base/errors.ts";
 import { socketOf } from "../../client/wire/node-url.ts";
 
 export class NoAnswer extends Error {
@@ -55,12 +54,6 @@ export function noAnswer(thrown: unknown, url: string, ca: string): unknown {
   const reasons = socketOf(url) === undefined ? REASONS : SOCKET_REASONS;
   const [reason, advice] = reasons[code] ?? reasonOf(code, new URL(url), ca);
   return reason === "" ? thrown : new NoAnswer(code, reason, advice);
-}
-
-/** The message of anything that was thrown, also for a connection that broke in the middle of a response. */
-export function failureText(thrown: unknown): string {
-  const isBroken = thrown instanceof Error && "code" in thrown && thrown.code === "ECONNRESET";
-  return isBroken ? "The connection broke before all was there" : messageOf(thrown);
 }
 
 /** Returns "" for an error that does not mean an unresponsive node. */

@@ -6,7 +6,7 @@ import { accessSync, constants, readFileSync, type Stats, statSync } from "node:
 import { basename, dirname, isAbsolute } from "node:path";
 import { attempt } from "../../base/errors.ts";
 import { DiskError } from "../../ports/disk.ts";
-import { shellWord } from "./shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 
 /** The default parent of data directories, which holds nothing else. */
 const OWN_FOLDER = ".hutch";

@@ -7,7 +7,10 @@
  *   up     n1    127.0.0.1:7001         256  ██████▋      33.3 %
  */
 
+import { countText, counted } from "../../base/text/counts.ts";
 import { type Style, styled, visible } from "./terminal.ts";
+
+export { countText, counted };
 
 /** A column of a table, and its cell for each row. */
 export interface Column<Row> {
@@ -137,14 +140,4 @@ export function sizeText(bytes: number): string {
     unit++;
   }
   return `${unit === 0 ? amount : amount.toFixed(1)} ${UNITS[unit]}`;
-}
-
-/** `12,345,678`. */
-export function countText(count: number): string {
-  return count.toLocaleString("en");
-}
-
-/** `1 copy`, `3 copies`. */
-export function counted(count: number, noun: string, plural = `${noun}s`): string {
-  return `${countText(count)} ${count === 1 ? noun : plural}`;
 }

@@ -5,10 +5,11 @@
 
 import { styleText } from "node:util";
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
+import { failureText } from "../../base/text/failure-text.ts";
 import { withoutSecrets } from "../../base/text/secrets.ts";
 import { visible } from "../../base/text/visible.ts";
 import { ownerAdvice } from "./owner-advice.ts";
-import { NoAnswer, failureText } from "./no-answer.ts";
+import { NoAnswer } from "./no-answer.ts";
 
 export { visible };
 

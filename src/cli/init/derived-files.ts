@@ -3,7 +3,7 @@ import { isIPv6 } from "node:net";
 import { formatDurationMs } from "../../base/text/spellings.ts";
 import { isLoopback } from "../../base/machine/this-machine.ts";
 import { formatAddress } from "../../config/setting-kinds.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import type { Deployment } from "./deployment.ts";
 import type { Machine } from "./machines.ts";
 import { OPERATOR, type Secrets } from "./secrets.ts";

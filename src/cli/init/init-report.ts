@@ -4,7 +4,7 @@ import { basename, join } from "node:path";
 import { formatDurationMs } from "../../base/text/spellings.ts";
 import { isExecutable } from "../../bun/own-files.ts";
 import { DAY_MS, NODE_DAYS } from "../cluster/certificates.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { asCalled, note, print } from "../console/terminal.ts";
 import type { Deployment } from "./deployment.ts";
 import { BACKUP_DIRECTORY } from "./derived-files.ts";

@@ -124,7 +124,7 @@ function consistencyText({ strong, cache, consistency }: BucketProperties): stri
   return cache ? "cache" : consistency;
 }
 
-export function isServed({ problem }: ListedBucket): boolean {
+function isServed({ problem }: ListedBucket): boolean {
   return problem === undefined;
 }
 

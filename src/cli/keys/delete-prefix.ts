@@ -11,7 +11,7 @@ import { confirm } from "../console/confirm.ts";
 import { checkBucket, connect, connectionFlags } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { Progress } from "../console/progress.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { countText } from "../console/table.ts";
 import { asCalled, note, print, visible } from "../console/terminal.ts";
 

@@ -4,9 +4,9 @@
  */
 import type { BucketSize } from "../../administration/reports.ts";
 import { HutchError } from "../../base/errors.ts";
+import { failureText } from "../../base/text/failure-text.ts";
 import { isOldSize } from "../../base/text/uncounted.ts";
 import type { Client } from "../../client/client.ts";
-import { failureText } from "../console/no-answer.ts";
 import { Progress } from "../console/progress.ts";
 import { note } from "../console/terminal.ts";
 

@@ -18,7 +18,7 @@ import {
   manifestEntries,
 } from "../../redis/dump/append-only.ts";
 import { isDump } from "../../redis/dump/rdb.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { note, visible } from "../console/terminal.ts";
 import { DynamoDbExport, FILE_LIST, SUMMARY } from "./import-dynamodb.ts";
 import { FILE_BYTES_MAX, FolderSource, listText } from "./import-folder.ts";

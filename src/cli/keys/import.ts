@@ -19,7 +19,8 @@ import { isConsulRecord, onOneLine, readMembers } from "../../records/members.ts
 import type { RowOptions } from "../../records/read-rows.ts";
 import type { Row } from "../../records/row.ts";
 import { SeenKeys } from "../../records/seen-keys.ts";
-import { checkBucket } from "../console/connect.ts";
+import { checkBucket, urlsFrom } from "../console/connect.ts";
+import { sendAs } from "../console/credentials.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
@@ -61,7 +62,7 @@ const BUCKET_REFUSALS: readonly string[] = [
 
 export async function importFile(bucket: string, file: string, options: Options): Promise<void> {
   checkBucket(bucket);
-  const nodes = Coordinators.of(options);
+  const nodes = new Coordinators(urlsFrom(options), sendAs(options));
   const reading = rowOptionsOf(file, options);
   const source = await sourceAt(file, reading, options["asFiles"] === true);
   if (DUMP_NAME.test(file)) await checkDatabase(bucket, source, reading);

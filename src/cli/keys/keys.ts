@@ -21,7 +21,7 @@ import { checkBucket, connect, connectionFlags, splitAddress } from "../console/
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
 import { withRetries } from "../../backup/transfer/with-retries.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import type { WatchLine } from "../../client/operations/watching.ts";
 import { deletePrefix, isAboutPrefix } from "./delete-prefix.ts";
 import { isWaitedFor, valueSource, writeValue } from "./value-files.ts";

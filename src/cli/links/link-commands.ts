@@ -6,7 +6,7 @@ import { ask } from "../../administration/answers.ts";
 import { ANSWER_TIMEOUT_MS, checkBucket, connect, connectionFlags } from "../console/connect.ts";
 import { tokenFrom } from "../console/credentials.ts";
 import type { Options } from "../console/option-values.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { note, visible } from "../console/terminal.ts";
 import { endingChange, hasEnded, impliedBy, pairName } from "./implied-links.ts";
 import {

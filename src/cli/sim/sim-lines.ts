@@ -11,7 +11,7 @@ import type { SimReport } from "./sim-protocol.ts";
 import { OK_SHARE_MIN, type Outcome, type SimTotals, STORIES_MAX } from "./sim-totals.ts";
 import { INVARIANTS } from "./sim-words.ts";
 import { EXIT } from "../console/exit-codes.ts";
-import { shellWord } from "../console/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import {
   countText,
   counted,

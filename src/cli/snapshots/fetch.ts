@@ -25,7 +25,7 @@ const HARMLESS = ["lost+found", LOCK_FILE, SPARE_FILE];
 const WRITTEN_LAST = [CURRENT_FILE, IDENTITY_FILE];
 
 export async function fetchSnapshot(name: string, options: Options): Promise<void> {
-  const archive = openArchive(options["from"]);
+  const archive = openArchive(String(options["from"]));
   const { nodes, missing } = await archive.get(name);
   const uploaded = nodes.find(({ node }) => node === options["node"]);
   if (uploaded === undefined)

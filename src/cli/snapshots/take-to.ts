@@ -22,6 +22,7 @@ import {
 } from "../admin/node-snapshots.ts";
 import { reportBackup } from "../../backup/save/report-backup.ts";
 import { ask } from "../../administration/answers.ts";
+import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { terminalWidth } from "../console/screen.ts";
 import { type Column, sizeText, tableLines } from "../console/table.ts";
@@ -60,7 +61,7 @@ export async function takeTo(given: string | undefined, options: Options): Promi
   const name = given ?? nameOfNow();
   refuseBadName(name);
   const keep = numberIfGiven(options, "keep");
-  const archive = openArchive(options["to"]);
+  const archive = openArchive(String(options["to"]));
   const earlier = await archive.find(name);
   const { places, silent, members } = await nodesMeant(options);
   refuseSilent(silent, places);
@@ -76,7 +77,8 @@ export async function takeTo(given: string | undefined, options: Options): Promi
   const counts = await upload(archive, name, { clusterId, members }, sources);
   const { missing } = await archive.get(name);
   show(archive, name, counts, missing, options);
-  if (missing.length === 0 && wasFresh) await reportBackup("snapshot", options);
+  if (missing.length === 0 && wasFresh)
+    await reportBackup(connect(options, ANSWER_TIMEOUT_MS), "snapshot");
   try {
     if (keep !== undefined && missing.length === 0) await prune(archive, name, clusterId, keep);
   } finally {

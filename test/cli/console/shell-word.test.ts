@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { commandToResolve } from "../../../src/cli/keys/keys.ts";
-import { shellWord } from "../../../src/cli/console/shell-word.ts";
+import { shellWord } from "../../../src/base/text/shell-word.ts";
 
 /** What bash makes of a command, word by word. */
 const wordsOf = (command: string): string[] => {

@@ -3,21 +3,17 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { allBuckets } from "../../../src/backup/save/bucket-list.ts";
-import { unionOfNodeLists } from "../../../src/backup/save/node-bucket-lists.ts";
-import { checkOut, lackingHistory } from "../../released/program.ts";
+import { connect } from "../../../src/cli/console/connect.ts";
 import { put, untilAllUp, untilSeen } from "../../harness/cluster-eyes.ts";
 import { until } from "../../harness/until.ts";
-import { ROOT } from "../../harness/pages.ts";
 import { NodeProcess, hutch, withCluster, withDirectory } from "../../harness/node-process.ts";
-import { testUnless } from "../../harness/skips.ts";
 
 setDefaultTimeout(120_000);
 
-const RELEASE = "1f0a7ed";
 const args = ["--partitions", "16"];
 
 async function namesAt(url: string): Promise<string[]> {
-  return (await allBuckets({ url })).map(({ name }) => name);
+  return (await allBuckets(connect({ url }))).map(({ name }) => name);
 }
 
 async function store(url: string, body: string): Promise<void> {
@@ -76,7 +72,7 @@ test("a flipped bit on a lone node fails the list, and after the repair it is co
       expect((await hutch(["repair", "--data-dir", directory, "--accept-loss"])).exitCode).toBe(0);
 
       node = await NodeProcess.start(directory, { args });
-      expect(await allBuckets({ url: node.url })).toMatchObject([
+      expect(await allBuckets(connect({ url: node.url }))).toMatchObject([
         { name: "names", strong: true },
         { name: "plain", strong: false },
       ]);
@@ -93,30 +89,3 @@ test("a flipped bit on a lone node fails the list, and after the repair it is co
       await node.end("SIGKILL");
     }
   }));
-
-testUnless(lackingHistory(RELEASE))(
-  "with a node of a released version the list comes from the lists of the nodes",
-  () =>
-    withDirectory(async (directory) => {
-      const released = await checkOut(RELEASE, join(directory, "released"));
-      await withCluster(
-        3,
-        async (cluster) => {
-          await untilAllUp(cluster);
-          await store(cluster.key(0, "b", "k"), "x");
-          expect((await fetch(`${cluster.url(0)}/v1/buckets?complete=true`)).status).toBe(501);
-          for (const index of [0, 2]) expect(await namesAt(cluster.url(index))).toEqual(["b"]);
-          await cluster.kill(1);
-          await untilSeen(cluster, [0, 2], 1, ["down"]);
-          expect(await unionOfNodeLists({ url: cluster.url(2) })).toMatchObject([{ name: "b" }]);
-          await cluster.kill(0);
-          await untilSeen(cluster, [2], 0, ["down"]);
-          await expect(unionOfNodeLists({ url: cluster.url(2) })).rejects.toMatchObject({
-            code: "unavailable",
-            message: expect.stringContaining("n1 (down), n2 (down)"),
-          });
-        },
-        { args, checkoutOf: (index) => (index === 2 ? released : ROOT) },
-      );
-    }),
-);

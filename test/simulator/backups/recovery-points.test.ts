@@ -1,4 +1,4 @@
-import { expect, spyOn, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { utf8Text } from "../../../src/base/bytes.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { MemoryFiles, MemoryPlace } from "../../support/fakes/memory-place.ts";
@@ -27,7 +27,6 @@ function chained(nodes = 1) {
 }
 
 test("a command that dies at any operation leaves its point whole or absent, and the earlier ones whole", () => {
-  using _ = spyOn(process.stderr, "write").mockReturnValue(true);
   const { chain, run, put, saved } = chained();
   put("kv/b/second", "v");
   const earlierMs = Date.parse(run(chain.addPoint()).at);

@@ -3,8 +3,8 @@
  * copying.
  */
 
-import { utf8 } from "../../base/bytes.ts";
-import { visible } from "../../base/text/visible.ts";
+import { utf8 } from "../bytes.ts";
+import { visible } from "./visible.ts";
 
 /** Text between single quotes of bash and zsh. */
 export function quoted(text: string): string {
