@@ -9,6 +9,7 @@
  *   clients   puts  deletes  gets  keys
  *   c0           1        0     1     1
  */
+import { formatDurationMs } from "../base/text/spellings.ts";
 import { type Change, type Fault, type Plan, type PlannedClient, type Step } from "./plan.ts";
 
 /** The sizes that shrinking reduces. */
@@ -52,7 +53,7 @@ export function tellPlan(plan: Plan): readonly string[] {
 
 function clusterLines({ nodes, racks, durationMs, downAtOnceMax, buckets, knobs }: Plan): string[] {
   const where = racks > 1 ? ` in ${counted(racks, "rack")}` : "";
-  const length = durationText(durationMs);
+  const length = formatDurationMs(durationMs);
   const flags = Object.entries(knobs).map(([name, value]) => `${name}=${value}`);
   return [
     `${counted(nodes, "node")}${where}, ${length}, at most ${downAtOnceMax} down at once`,
@@ -125,12 +126,12 @@ function faultCells(fault: Fault): string[] {
   const told = [
     kind,
     nodes.join(" "),
-    forMs > 0 ? `for ${durationText(forMs)}` : "",
-    offsetMs === undefined ? "" : `off by ${durationText(offsetMs)}`,
+    forMs > 0 ? `for ${formatDurationMs(forMs)}` : "",
+    offsetMs === undefined ? "" : `off by ${formatDurationMs(offsetMs)}`,
     driftPpm === undefined ? "" : `by ${driftPpm} ppm`,
     isJournaled === true ? "of a journaled disk" : "",
     calls === undefined ? "" : `after ${counted(calls, "call")}`,
-    delayMs === undefined ? "" : `${durationText(delayMs)} each`,
+    delayMs === undefined ? "" : `${formatDurationMs(delayMs)} each`,
     sync === undefined ? "" : `of ${sync}`,
     error === undefined ? "" : `with ${error}`,
     drops === undefined ? "" : `drops ${drops.join(", ")}`,
@@ -140,21 +141,21 @@ function faultCells(fault: Fault): string[] {
 }
 
 function whenText({ when }: Fault): string {
-  if ("atMs" in when) return `at ${durationText(when.atMs)}`;
+  if ("atMs" in when) return `at ${formatDurationMs(when.atMs)}`;
   if ("everyMs" in when)
-    return `every ${durationText(when.everyMs)} from ${durationText(when.fromMs)}`;
+    return `every ${formatDurationMs(when.everyMs)} from ${formatDurationMs(when.fromMs)}`;
   return `at the ${ordinal(when.nth)} ${when.on}`;
 }
 
 function changeCells({ kind, pauseMs, isAlongside }: Change): string[] {
-  const pause = durationText(pauseMs);
+  const pause = formatDurationMs(pauseMs);
   return [isAlongside ? `${pause} after it began` : `after ${pause}`, kind];
 }
 
 function clientLines(plan: Plan, { name, usesSessions, steps }: PlannedClient): string[] {
   return section(
     `client ${name}${usesSessions ? " with sessions" : ""}`,
-    steps.map((step) => [`after ${durationText(step.afterMs)}`, stepText(plan, step)]),
+    steps.map((step) => [`after ${formatDurationMs(step.afterMs)}`, stepText(plan, step)]),
   );
 }
 
@@ -167,11 +168,11 @@ function stepText({ buckets }: Plan, step: Step): string {
     step.startsSession ? "in a new session" : "",
     step.isInformed ? "with context" : "",
     step.isConditional ? "if there is none" : "",
-    ttlMs > 0 ? `for ${durationText(ttlMs)}` : "",
+    ttlMs > 0 ? `for ${formatDurationMs(ttlMs)}` : "",
     bytes > 0 ? `of ${bytes} bytes` : "",
     retries.length > 0 ? `and again at ${retries.map((retry) => retry.node).join(" ")}` : "",
     step.isRepeated ? "whatever the response" : "",
-    `within ${durationText(timeoutMs)}`,
+    `within ${formatDurationMs(timeoutMs)}`,
   ];
   return told.filter((part) => part !== "").join(" ");
 }
@@ -199,11 +200,6 @@ function columns(rows: readonly (readonly string[])[]): string[] {
       .join("  ")
       .trimEnd(),
   );
-}
-
-/** `2.35 s`, `300 ms`. */
-function durationText(ms: number): string {
-  return Math.abs(ms) < 1000 ? `${Math.round(ms)} ms` : `${Number((ms / 1000).toFixed(3))} s`;
 }
 
 function counted(count: number, noun: string): string {

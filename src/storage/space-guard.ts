@@ -9,6 +9,7 @@
  * replaces a ballast file (docs/decisions/storage.md#disk-reserve), and never exceeds half of the disk.
  */
 import { attempt } from "../base/errors.ts";
+import { formatBytes } from "../base/text/rounded.ts";
 import type { Timer } from "../ports/clock.ts";
 import { DiskError } from "../ports/disk.ts";
 import type { StoreOptions } from "./options.ts";
@@ -45,7 +46,7 @@ export class SpaceGuard {
     if (this.state === "ok") return "";
     const enough = enoughBytes(reserveBytes(this.options, this.totalBytes), this.totalBytes);
     const deletes = this.state === "exhausted" ? "; deletes are refused too" : "";
-    return `the disk has ${roundSize(this.freeBytes)} free, want ${roundSize(enough)} (disk-reserve)${deletes}`;
+    return `the disk has ${formatBytes(this.freeBytes)} free, want ${formatBytes(enough)} (disk-reserve)${deletes}`;
   }
 
   hasRoomFor(purpose: WritePurpose): boolean {
@@ -135,8 +136,3 @@ export function nextState(
 /** The free space at which the state returns to ok. */
 const enoughBytes = (reserve: number, totalBytes: number): number =>
   Math.min(reserve * 1.5, totalBytes * 0.625);
-
-const MEBIBYTE = 2 ** 20;
-
-/** In whole MiB. */
-const roundSize = (bytes: number): string => `${Math.round(bytes / MEBIBYTE)}MiB`;

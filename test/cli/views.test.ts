@@ -161,8 +161,8 @@ describe("hutch explain", () => {
       "demo/a is in partition 7: the replicas differ",
       "",
       "role     node  state  latency  dots         newest write (hlc)  hash of state",
-      "primary  n1    up      0.3 ms  a1.5         1770091506789.17    0123456789ab",
-      "primary  n2    up      0.3 ms  nothing",
+      "primary  n1    up     0.25 ms  a1.5         1770091506789.17    0123456789ab",
+      "primary  n2    up     0.25 ms  nothing",
       "primary  n3    down         -  no response",
     ]);
     const equal = { ...answer, owners: [replica("n1")], equal: true };

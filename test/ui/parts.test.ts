@@ -16,10 +16,7 @@ import { healthOf } from "../../src/ui/overview/health.ts";
 import { byNumber, coloursOf } from "../../src/ui/parts/colours.ts";
 import {
   counted,
-  formatAge,
-  formatBytes,
   formatCount,
-  formatMs,
   formatPercent,
   formatRate,
   listed,
@@ -184,15 +181,9 @@ describe("the health of a cluster in a sentence", () => {
 });
 
 describe("words for numbers", () => {
-  test("sizes, counts, rates, times, parts", () => {
-    const sizes = [0, 999, 1000, 1536, 10 * 2 ** 20, 2 ** 40].map(formatBytes);
-    expect(sizes).toEqual(["0 B", "999 B", "0.98 KiB", "1.5 KiB", "10 MiB", "1.0 TiB"]);
+  test("counts, rates, parts", () => {
     expect([0, 999, 12_345, 1_234_567].map(formatCount)).toEqual(["0", "999", "12,345", "1.2 M"]);
     expect([0, 0.5, 9.94, 10, 1e4].map(formatRate)).toEqual(["0", "0.5", "9.9", "10", "10,000"]);
-    expect([0, 0.123, 1.25, 56, 2000].map(formatMs)).toEqual([
-      ...["0 ms", "0.12 ms", "1.3 ms", "56 ms", "2.0 s"],
-    ]);
-    expect([0, 5000, 3_600_000, 2e8].map(formatAge)).toEqual(["now", "5 s", "1 h", "2 d"]);
     expect([0, 0.051, 1].map(formatPercent)).toEqual(["0.0 %", "5.1 %", "100 %"]);
     expect([counted(1, "copy", "copies"), counted(2, "copy", "copies")]).toEqual([
       ...["1 copy", "2 copies"],

@@ -115,7 +115,7 @@ export function parseList(text: string): string[] {
 }
 
 /** The offset of a clock, to be followed by the other clock: `2.0 hours ahead of`, `12.5 seconds behind`. */
-export function offsetText(offsetMs: number): string {
+export function formatOffsetMs(offsetMs: number): string {
   const seconds = Math.abs(offsetMs) / 1000;
   const units = [
     [86_400, "days"],

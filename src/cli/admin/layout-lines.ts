@@ -13,15 +13,8 @@ import type {
   StagedChange,
 } from "../../administration/reports.ts";
 import { thinNodeFindings } from "../../administration/thin-nodes.ts";
-import {
-  type Cell,
-  type Column,
-  bar,
-  countText,
-  counted,
-  shareBar,
-  sizeText,
-} from "../console/table.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
+import { type Cell, type Column, bar, countText, counted, shareBar } from "../console/table.ts";
 import { nodeStyle, styled, visible } from "../console/terminal.ts";
 import { nodeTableLines, rangeText } from "./node-rows.ts";
 import { zoneText } from "./nodes.ts";
@@ -114,7 +107,7 @@ function changeLines(change: ChangeSummary): string[] {
     `${acknowledged} of ${nodes} nodes have acknowledged, ${synced} have handed over  ` +
       `${bar(synced / nodes, BAR_PLACES).trimEnd()}`,
     `this node has handed over ${countText(transfers.done)} of ${countText(transfers.total)} ` +
-      `replicas, ${sizeText(change.bytesSent)}`,
+      `replicas, ${formatBytes(change.bytesSent)}`,
   ];
   if (waitingFor.length === 0) return lines;
   const names = waitingFor.map(visible).join(", ");
@@ -185,7 +178,7 @@ function previewLines(layout: LayoutSummary, width: number, isAll: boolean): str
     { title: "then", align: "right", cell: ({ after }) => after },
     { title: "in", align: "right", dropRank: 1, cell: ({ incoming }) => incoming },
     { title: "out", align: "right", dropRank: 1, cell: ({ outgoing }) => outgoing },
-    { title: "to receive", align: "right", cell: ({ bytesIn }) => sizeText(bytesIn) },
+    { title: "to receive", align: "right", cell: ({ bytesIn }) => formatBytes(bytesIn) },
     {
       title: "share of replicas after",
       dropRank: 2,
@@ -219,7 +212,7 @@ function summaryLines({
   const what =
     moves.partitions === 0
       ? "moves nothing"
-      : `moves ${counted(moves.partitions, "replica")} of partitions, about ${sizeText(moves.bytes)}`;
+      : `moves ${counted(moves.partitions, "replica")} of partitions, about ${formatBytes(moves.bytes)}`;
   return [
     `version ${version} ${what}`,
     ...(Bun.deepEquals(spread.before, spread.after) ? [] : [`then ${spreadText(spread.after)}`]),

@@ -8,6 +8,7 @@
  */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import type { Client } from "../../client/client.ts";
 import { isPassing } from "../../client/transport/retry.ts";
 import type { NodeSummary } from "../../administration/reports.ts";
@@ -16,7 +17,7 @@ import { ANSWER_TIMEOUT_MS, connect, connectTo } from "../console/connect.ts";
 import { askJob } from "../console/follow-job.ts";
 import { ask, type KeptSnapshot } from "../../administration/answers.ts";
 import { printAnswer, terminalWidth } from "../console/screen.ts";
-import { type Cell, type Column, sizeText, tableLines } from "../console/table.ts";
+import { type Cell, type Column, tableLines } from "../console/table.ts";
 import { asCalled, note, print } from "../console/terminal.ts";
 import type { Options } from "../console/option-values.ts";
 
@@ -206,7 +207,7 @@ interface Kept {
 
 const SIZES: readonly Column<Kept>[] = [
   { title: "tables", align: "right", cell: ({ of }) => sumOf(of, "tables") },
-  { title: "data", align: "right", cell: ({ of }) => sizeText(sumOf(of, "bytes")) },
+  { title: "data", align: "right", cell: ({ of }) => formatBytes(sumOf(of, "bytes")) },
 ];
 
 function sumOf(of: readonly Found[], member: "tables" | "bytes"): number {

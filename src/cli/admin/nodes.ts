@@ -4,23 +4,15 @@
  */
 
 import { HutchError } from "../../base/errors.ts";
+import { formatBytes, formatSpanMs } from "../../base/text/rounded.ts";
 import type { Client } from "../../client/client.ts";
 import { readJson } from "../../client/wire/readings.ts";
 import type { NodeSummary, ClusterSummary, Zone } from "../../administration/reports.ts";
 import type { FindingsReport } from "../../administration/findings.ts";
 import { fewNames, uncountedIn } from "../../base/text/uncounted.ts";
 import { type Answers, ask, type HeldForNodeJson } from "../../administration/answers.ts";
-import {
-  type Cell,
-  type Column,
-  countText,
-  sizeText,
-  tableLines,
-  bar,
-  shareBar,
-} from "../console/table.ts";
+import { type Cell, type Column, countText, tableLines, bar, shareBar } from "../console/table.ts";
 import { type Style, styled, visible } from "../console/terminal.ts";
-import { spanText } from "../console/progress.ts";
 import { showView } from "../console/view.ts";
 import type { Options } from "../console/option-values.ts";
 import { askFindings, briefFindingLines } from "./finding-lines.ts";
@@ -42,7 +34,7 @@ const columnsOf = (nodes: readonly NodeSummary[]): readonly Column<NodeSummary>[
   { title: "weight", align: "right", dropRank: 7, cell: (node) => String(node.weight) },
   { title: "partitions", align: "right", dropRank: 2, cell: (node) => node.partitions },
   { title: "keys", align: "right", cell: (node) => node.keys },
-  { title: "data", align: "right", dropRank: 1, cell: (node) => sizeText(node.bytes) },
+  { title: "data", align: "right", dropRank: 1, cell: (node) => formatBytes(node.bytes) },
   ...deadColumns(nodes),
   { title: "phi", align: "right", dropRank: 4, cell: (node) => node.phi.toFixed(2) },
   { title: "incarnation", align: "right", dropRank: 6, cell: (node) => String(node.incarnation) },
@@ -52,7 +44,7 @@ const columnsOf = (nodes: readonly NodeSummary[]): readonly Column<NodeSummary>[
 /** The column of dead bytes, if any node has some. */
 function deadColumns(nodes: readonly NodeSummary[]): readonly Column<NodeSummary>[] {
   const cell = ({ deadBytes }: NodeSummary): string =>
-    deadBytes === undefined ? "" : sizeText(deadBytes);
+    deadBytes === undefined ? "" : formatBytes(deadBytes);
   return nodes.some(({ deadBytes }) => deadBytes)
     ? [{ title: "dead bytes", align: "right", cell }]
     : [];
@@ -142,7 +134,7 @@ export function statusLines(answer: StatusAnswer, width: number, isAll = false):
     { title: "zone", widthMin: 8, dropRank: 2, cell: ({ zone }) => zoneText(zone) },
     { title: "share of replicas", dropRank: 1, cell: share },
     { title: "keys", align: "right", cell: (node) => node.keys },
-    { title: "data", align: "right", cell: (node) => sizeText(node.bytes) },
+    { title: "data", align: "right", cell: (node) => formatBytes(node.bytes) },
     ...deadColumns(nodes),
     { title: "hints for it", align: "right", cell: hintsCell },
   ];
@@ -159,7 +151,7 @@ export function statusLines(answer: StatusAnswer, width: number, isAll = false):
       summary: (rest) =>
         `${statesText(rest)}, with ${rangeText(
           rest.map(({ bytes }) => bytes),
-          sizeText,
+          formatBytes,
         )} each`,
     }),
     ...uncountedLines(uncountedIn(nodes)),
@@ -188,7 +180,7 @@ function headLines({ cluster, node }: StatusAnswer): string[] {
 
 function pointLines({ pointAgeMs }: StatusAnswer): string[] {
   if (pointAgeMs === undefined) return [];
-  return [`backup      the newest recovery point is ${spanText(pointAgeMs / 1000)} old`];
+  return [`backup      the newest recovery point is ${formatSpanMs(pointAgeMs)} old`];
 }
 
 /** A line for each node that is slow, and for each that refuses requests. */
@@ -220,7 +212,7 @@ export async function hints(options: Options): Promise<void> {
 const HINTS_COLUMNS: readonly Column<HeldForNodeJson>[] = [
   { title: "for node", widthMin: 8, cell: ({ node }) => node },
   { title: "hints", align: "right", cell: ({ count }) => count },
-  { title: "data", align: "right", cell: ({ bytes }) => sizeText(bytes) },
+  { title: "data", align: "right", cell: ({ bytes }) => formatBytes(bytes) },
   { title: "oldest", dropRank: 1, cell: ({ oldest }) => oldest },
 ];
 

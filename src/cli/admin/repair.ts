@@ -5,14 +5,14 @@
  * first node that responds, because later requests may reach another node.
  */
 import { HutchError } from "../../base/errors.ts";
+import { formatBytes, formatSpanMs } from "../../base/text/rounded.ts";
 import type { Client } from "../../client/client.ts";
 import { ANSWER_TIMEOUT_MS, connect, connectTo } from "../console/connect.ts";
 import { askJob, followJob, type Standing } from "../console/follow-job.ts";
 import { ask } from "../../administration/answers.ts";
 import { note, styled, visible } from "../console/terminal.ts";
 import type { Job, NodeSummary, RepairSummary, UpkeepKind } from "../../administration/reports.ts";
-import { spanText } from "../console/progress.ts";
-import { bar, countText, counted, sizeText } from "../console/table.ts";
+import { bar, countText, counted } from "../console/table.ts";
 import { VIEW_TIMEOUT_MS, showView } from "../console/view.ts";
 import { confirm } from "../console/confirm.ts";
 import type { Options } from "../console/option-values.ts";
@@ -149,7 +149,7 @@ function repairLines({ totals, partitions, jobs }: RepairSummary, nowMs: number)
   const verified =
     partitions.length === 0
       ? "no partition yet"
-      : `${countText(partitions.length)} partitions, the oldest ${spanText((nowMs - oldestMs) / 1000)} ago`;
+      : `${countText(partitions.length)} partitions, the oldest ${formatSpanMs(nowMs - oldestMs)} ago`;
   const found = differed === 0 ? "none" : styled("yellow", `${countText(differed)} partitions`);
   const failed =
     totals.exchangesFailed === 0 ? "" : styled("yellow", `, ${totals.exchangesFailed} failed`);
@@ -160,7 +160,7 @@ function repairLines({ totals, partitions, jobs }: RepairSummary, nowMs: number)
     `rounds      ${countText(totals.rounds)}, ${countText(totals.treesEqual)} hash trees ` +
       `were equal, ${countText(totals.exchanges)} exchanges${failed}`,
     `keys        ${countText(totals.keysSent)} sent, ${countText(totals.keysReceived)} received`,
-    `bytes       ${sizeText(totals.bytesSent)} sent, ${sizeText(totals.bytesReceived)} received`,
+    `bytes       ${formatBytes(totals.bytesSent)} sent, ${formatBytes(totals.bytesReceived)} received`,
     ...running.map(
       ({ id, progress, detail }) => `${id}  ${bar(progress, BAR_PLACES)}  ${visible(detail)}`,
     ),

@@ -3,10 +3,11 @@
 import { provenCount, writePercent } from "../../base/telemetry/proven-count.ts";
 import { percentText } from "../../base/encoding/percent-text.ts";
 import type { NodeSummary } from "../../administration/reports.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import type { HotKey, LiveSample } from "../../http/api/live-api.ts";
 import { hintsCell, stateCell, uncountedLines } from "./nodes.ts";
 import { uncountedIn } from "../../base/text/uncounted.ts";
-import { bar, type Cell, type Column, countText, sizeText, tableLines } from "../console/table.ts";
+import { bar, type Cell, type Column, countText, tableLines } from "../console/table.ts";
 import { styled, visible } from "../console/terminal.ts";
 
 const HOT_KEYS_MAX = 8;
@@ -30,7 +31,12 @@ const COLUMNS: readonly Column<TopRow>[] = [
   { title: "p50", align: "right", dropRank: 2, cell: (row) => msText(row, "write", "p50") },
   { title: "p99 ms", align: "right", cell: (row) => msText(row, "write", "p99") },
   { title: "errors/s", align: "right", cell: errorsCell },
-  { title: "disk", align: "right", dropRank: 1, cell: (row) => sumCell(row, usedBytes, sizeText) },
+  {
+    title: "disk",
+    align: "right",
+    dropRank: 1,
+    cell: (row) => sumCell(row, usedBytes, formatBytes),
+  },
   { title: "hints for it", align: "right", cell: ({ node }) => (node ? hintsCell(node) : "") },
 ];
 

@@ -6,6 +6,7 @@ import {
   TRANSFER_LIMIT_MIN,
 } from "../../administration/transfers.ts";
 import { HutchError } from "../../base/errors.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import { parseSizeBytes } from "../../base/text/spellings.ts";
 import { transferSteps } from "../../base/text/transfer-text.ts";
 import { fewNames } from "../../base/text/uncounted.ts";
@@ -14,7 +15,7 @@ import { ask } from "../../administration/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { printAnswer } from "../console/screen.ts";
-import { counted, sizeText } from "../console/table.ts";
+import { counted } from "../console/table.ts";
 import { visible } from "../console/terminal.ts";
 
 export interface WithTransfer {
@@ -36,7 +37,7 @@ export async function askTransfer(client: Client): Promise<WithTransfer> {
 
 export function transferLines(answer: WithTransfer, labelPlaces: number): string[] {
   const { transfer, transferError } = answer;
-  const steps = transfer === undefined ? [] : transferSteps(transfer, sizeText);
+  const steps = transfer === undefined ? [] : transferSteps(transfer);
   if (transferError !== undefined) steps.push({ text: `unknown: ${transferError}` });
   return steps.map(
     ({ text }, at) => (at === 0 ? "transfer" : "").padEnd(labelPlaces) + visible(text),
@@ -54,7 +55,7 @@ export async function limitTransfers(size: string, options: Options): Promise<vo
       `Cannot limit transfers to "${size}": want a size from 1MiB to 1TiB, or 0 for no limit`,
     );
   const change = await sendLimit(connect(options, ANSWER_TIMEOUT_MS), bytes);
-  const limit = bytes === 0 ? "have no limit" : `are limited to ${sizeText(bytes)}/s`;
+  const limit = bytes === 0 ? "have no limit" : `are limited to ${formatBytes(bytes)}/s`;
   printAnswer(change, options, ({ applied }) => [
     `transfers ${limit} on ${counted(applied.length, "node")}`,
     "this lasts until a node restarts; the setting transfer-bytes-per-second is permanent",

@@ -1,6 +1,7 @@
 /** The contents of a backup in one line. */
 import type { BucketContents } from "../../backup/format/manifest.ts";
-import { counted, sizeText } from "../console/table.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
+import { counted } from "../console/table.ts";
 
 /** `20,000 keys, 12 tombstones, 3 large values, 24 MiB` */
 export function contentsText(contents: readonly BucketContents[]): string {
@@ -14,6 +15,6 @@ export function contentsText(contents: readonly BucketContents[]): string {
     ),
     ...(tombstones > 0 ? [counted(tombstones, "tombstone")] : []),
     ...(large > 0 ? [counted(large, "large value")] : []),
-    sizeText(sum(({ file, largeBytes }) => file.bytes + largeBytes)),
+    formatBytes(sum(({ file, largeBytes }) => file.bytes + largeBytes)),
   ].join(", ");
 }

@@ -2,7 +2,8 @@
 
 import { rfc3339 } from "../../base/text/dates.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
-import { type Column, countText, counted, sizeText, tableLines } from "../console/table.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
+import { type Column, countText, counted, tableLines } from "../console/table.ts";
 import { visible } from "../console/terminal.ts";
 import type { Entry } from "../../backup/catalogue/catalogue.ts";
 import type { KeyInBackup, KeyVersion } from "../../backup/catalogue/key-history.ts";
@@ -40,7 +41,11 @@ const COLUMNS: readonly Column<BackupRow>[] = [
   { title: "cluster", dropRank: 1, cell: ({ cluster }) => visible(cluster ?? "") },
   { title: "buckets", dropRank: 2, align: "right", cell: ({ buckets }) => buckets ?? "" },
   { title: "keys", align: "right", cell: ({ keys }) => (keys === null ? "" : countText(keys)) },
-  { title: "data", align: "right", cell: ({ bytes }) => (bytes === null ? "" : sizeText(bytes)) },
+  {
+    title: "data",
+    align: "right",
+    cell: ({ bytes }) => (bytes === null ? "" : formatBytes(bytes)),
+  },
 ];
 
 export function rowOf({ name, place, state, backup, chain }: Entry): BackupRow {

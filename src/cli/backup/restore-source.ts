@@ -3,9 +3,9 @@
 import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { ask } from "../../administration/answers.ts";
+import { formatSpanMs } from "../../base/text/rounded.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import { type Options, refusedOption } from "../console/option-values.ts";
-import { spanText } from "../console/progress.ts";
 import { note, visible } from "../console/terminal.ts";
 import { timeIfGiven } from "../console/time-option.ts";
 import { withRetries } from "../../backup/transfer/with-retries.ts";
@@ -88,7 +88,7 @@ async function targetClusterId(options: Options): Promise<string> {
 function timesText({ manifest, layers }: Backup, givenMs = 0): string {
   const { at, startedAt = at } = manifest;
   const earlierMs = givenMs - Date.parse(at);
-  const distance = earlierMs < 0 ? "" : `, ${spanText(earlierMs / 1000)} before the given time`;
+  const distance = earlierMs < 0 ? "" : `, ${formatSpanMs(earlierMs)} before the given time`;
   return `the ${layers ? "recovery point" : "full backup"} began at ${startedAt} and ended at ${at}${distance}`;
 }
 

@@ -1,5 +1,6 @@
 /** A progress bar with rate and remaining time. It appears only on a terminal, and is cleared at the end. */
-import { countText, cutTo, sizeText } from "./table.ts";
+import { formatBytes, formatSpanMs } from "../../base/text/rounded.ts";
+import { countText, cutTo } from "./table.ts";
 import { clearPassingLine, drawPassingLine, note } from "./terminal.ts";
 
 const BAR_PLACES = 40;
@@ -27,10 +28,10 @@ export class Progress {
   /** Shows the progress of a transfer, as the client reports it. */
   readonly transferred = (doneBytes: number, totalBytes = 0): void => {
     if (totalBytes < SHOWN_BYTES_MIN) return;
-    const rate = sizeText(Math.round(doneBytes / this.#seconds));
+    const rate = formatBytes(Math.round(doneBytes / this.#seconds));
     this.#draw(
       doneBytes / totalBytes,
-      `${sizeText(doneBytes)} of ${sizeText(totalBytes)} | ${rate}/s`,
+      `${formatBytes(doneBytes)} of ${formatBytes(totalBytes)} | ${rate}/s`,
     );
   };
 
@@ -61,23 +62,15 @@ export class Progress {
     // Ctrl-C may end the process in the middle of it.
     if (this.#drawnAtMs < 0) process.once("exit", this.#clear);
     this.#drawnAtMs = nowMs;
-    const left = spanText((this.#seconds * (1 - share)) / share);
+    const left = formatSpanMs((1000 * this.#seconds * (1 - share)) / share);
     const full = Math.round(Math.min(1, share) * BAR_PLACES);
     const bar = "█".repeat(full).padEnd(BAR_PLACES, "░");
     drawPassingLine(`${bar} ${Math.floor(share * 100)}% | ${facts} | ${left} left`);
   }
 }
 
-/** `90 s`, `2 min`; a question mark if the time is unknown. */
-export function spanText(seconds: number): string {
-  if (!Number.isFinite(seconds)) return "?";
-  const whole = Math.round(seconds);
-  if (whole < 120) return `${whole} s`;
-  return whole < 7200 ? `${Math.round(whole / 60)} min` : `${Math.round(whole / 3600)} h`;
-}
-
 /** The rate in bytes if data moves, otherwise as a share of the total. */
 export function rateText(sharePerSecond: number, bytesPerSecond: number): string {
-  if (bytesPerSecond > 0) return `${sizeText(Math.round(bytesPerSecond))}/s`;
+  if (bytesPerSecond > 0) return `${formatBytes(Math.round(bytesPerSecond))}/s`;
   return `${(sharePerSecond * 60 * 100).toFixed(1)} %/min`;
 }

@@ -128,16 +128,3 @@ export function bar(share: number, places: number): string {
 export function shareBar(share: number, places: number): string {
   return `${bar(share, places)} ${(share * 100).toFixed(1).padStart(5)} %`;
 }
-
-const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
-
-/** `1.4 GiB`, for people. */
-export function sizeText(bytes: number): string {
-  let unit = 0;
-  let amount = bytes;
-  while (amount >= 1024 && unit < UNITS.length - 1) {
-    amount /= 1024;
-    unit++;
-  }
-  return `${unit === 0 ? amount : amount.toFixed(1)} ${UNITS[unit]}`;
-}

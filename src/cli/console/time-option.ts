@@ -1,10 +1,10 @@
 /** An option that names a time: in ISO 8601, or as a duration before now. */
 
 import { parseInstant, rfc3339 } from "../../base/text/dates.ts";
+import { formatSpanMs } from "../../base/text/rounded.ts";
 import { parseDurationMs } from "../../base/text/spellings.ts";
 import { isLocalZoneKnown } from "./local-zone.ts";
 import { type Options, flagOf, optionValue, refusedOption } from "./option-values.ts";
-import { spanText } from "./progress.ts";
 import { note } from "./terminal.ts";
 
 const WITHOUT_ZONE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?))?$/i;
@@ -29,7 +29,7 @@ export function timeIfGiven(options: Options, name: string): number | undefined 
   const zone = WITHOUT_ZONE.test(typed)
     ? ` in the zone ${Intl.DateTimeFormat().resolvedOptions().timeZone}`
     : "";
-  const distance = `${spanText(Math.abs(nowMs - ms) / 1000)} ${ms > nowMs ? "from now" : "ago"}`;
+  const distance = `${formatSpanMs(Math.abs(nowMs - ms))} ${ms > nowMs ? "from now" : "ago"}`;
   note(`${flagOf(name)} ${typed}${zone} is ${rfc3339(ms)} (UTC), ${distance}`);
   return ms;
 }

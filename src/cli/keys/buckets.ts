@@ -1,6 +1,7 @@
 /** `hutch buckets`: which there are, and their properties. */
 
 import { HutchError } from "../../base/errors.ts";
+import { formatBytes, formatSpanMs } from "../../base/text/rounded.ts";
 import { isKnownSize, isOldSize } from "../../base/text/uncounted.ts";
 import type { BucketSize, CacheReport, CacheSummary } from "../../administration/reports.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
@@ -15,9 +16,8 @@ import { type Answers, ask, type ListedBucket } from "../../administration/answe
 import { confirm } from "../console/confirm.ts";
 import { type Options, flagOf, optionValue } from "../console/option-values.ts";
 import { checkBucket, connect, connectionFlags } from "../console/connect.ts";
-import { spanText } from "../console/progress.ts";
 import { printAnswer, terminalWidth } from "../console/screen.ts";
-import { type Column, counted, sizeText, tableLines } from "../console/table.ts";
+import { type Column, counted, tableLines } from "../console/table.ts";
 import { TypingMistake, note, print, visible } from "../console/terminal.ts";
 import { deletePrefix } from "./delete-prefix.ts";
 import { FRESH_SIZES_WAIT_MS, withFreshSizes } from "./fresh-sizes.ts";
@@ -92,12 +92,8 @@ function ageColumn(waitedMs: number): Column<ListedBucket> {
     title: "counted",
     align: "right",
     cell: ({ size }) =>
-      isOldSize(size, waitedMs) ? { text: agoText(size.ageMs), style: "yellow" } : "",
+      isOldSize(size, waitedMs) ? { text: `${formatSpanMs(size.ageMs)} ago`, style: "yellow" } : "",
   };
-}
-
-function agoText(ageMs: number): string {
-  return `${spanText(ageMs / 1000)} ago`;
 }
 
 function uncountedLine(nodes: readonly string[]): string[] {
@@ -111,12 +107,12 @@ function readOnlyLine({ name, readOnly, links }: ListedBucket): string[] {
 }
 
 function usageText({ size, quotaBytes }: ListedBucket): string {
-  const used = isKnownSize(size) ? sizeText(size.bytes) : "-";
-  return quotaBytes ? `${used} of ${sizeText(quotaBytes)}` : used;
+  const used = isKnownSize(size) ? formatBytes(size.bytes) : "-";
+  return quotaBytes ? `${used} of ${formatBytes(quotaBytes)}` : used;
 }
 
 function largestText({ valueBytesMax }: BucketProperties): string {
-  return sizeText(valueBytesMax);
+  return formatBytes(valueBytesMax);
 }
 
 function consistencyText({ strong, cache, consistency }: BucketProperties): string {
@@ -136,7 +132,7 @@ const CACHE_COLUMNS: readonly Column<CacheSummary>[] = [
   { title: "cache", widthMin: 12, cell: ({ bucket }) => bucket },
   { title: "policy", dropRank: 2, cell: ({ policy }) => policy },
   { title: "full", align: "right", cell: ({ bytes, roomBytes }) => percent(bytes, roomBytes) },
-  { title: "of", align: "right", dropRank: 3, cell: ({ roomBytes }) => sizeText(roomBytes) },
+  { title: "of", align: "right", dropRank: 3, cell: ({ roomBytes }) => formatBytes(roomBytes) },
   { title: "keys", align: "right", cell: ({ keys }) => keys },
   { title: "reads", align: "right", dropRank: 1, cell: (cache) => readsOf(cache) },
   { title: "found", align: "right", cell: foundText },
@@ -177,8 +173,8 @@ export async function showBucket(bucket: string, options: Options): Promise<void
 export function sizeLines(size: BucketSize | undefined, waitedMs: number): readonly string[] {
   if (size === undefined) return [];
   const { keys, bytes, uncounted = [] } = size;
-  const amount = isKnownSize(size) ? `${counted(keys, "key")}, ${sizeText(bytes)}` : "unknown";
-  const age = isOldSize(size, waitedMs) ? `, counted ${agoText(size.ageMs)}` : "";
+  const amount = isKnownSize(size) ? `${counted(keys, "key")}, ${formatBytes(bytes)}` : "unknown";
+  const age = isOldSize(size, waitedMs) ? `, counted ${formatSpanMs(size.ageMs)} ago` : "";
   return ["", `size: ${amount}${age}`, ...uncountedLine(uncounted)];
 }
 
@@ -257,7 +253,7 @@ export function propertyLines(answer: Partial<BucketProperties>, width: number):
     ["--ttl", shape.ttl === 0 ? "0" : ttlText(shape.ttl)],
     ["--expiry-events", String(shape.expiryEvents ?? false)],
     ["--siblings-max", String(shape.siblingsMax)],
-    ["--value-bytes-max", sizeText(shape.valueBytesMax).replace(".0 ", "").replace(" ", "")],
+    ["--value-bytes-max", formatBytes(shape.valueBytesMax).replace(".0 ", "").replace(" ", "")],
     ["--quota-bytes", shape.quotaBytes ? formatSizeBytes(shape.quotaBytes) : "0"],
   ];
   return tableLines(PROPERTY_COLUMNS, rows, width);

@@ -1,5 +1,6 @@
 /** `hutch explain BUCKET/KEY`: shows each replica's state of a key, and whether they agree. */
 
+import { formatLatencyMs } from "../../base/text/rounded.ts";
 import { keyPath } from "../../client/client.ts";
 import type { ExplainAnswer, ExplainedReplica } from "../../administration/reports.ts";
 import { splitAddress } from "../console/connect.ts";
@@ -36,7 +37,7 @@ function stateCell({ state, reachable }: ExplainedReplica): Cell {
 }
 
 function timeText({ latencyMs, reachable }: ExplainedReplica): string {
-  return reachable ? `${latencyMs.toFixed(1)} ms` : "-";
+  return reachable ? formatLatencyMs(latencyMs) : "-";
 }
 
 function dotsCell({ dots, reachable }: ExplainedReplica): Cell {

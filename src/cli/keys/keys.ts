@@ -5,6 +5,7 @@
 
 import { compareBytes, fromBase64url, startsWith, utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import type {
   ListAnswer,
   Reading,
@@ -15,7 +16,6 @@ import type {
 import { Incoming } from "../../client/operations/download.ts";
 import type { ListedJson } from "../../client/wire/listing.ts";
 import { asCalled, note, outputDrained, print, styled, visible } from "../console/terminal.ts";
-import { sizeText } from "../console/table.ts";
 import { type Options, allValues, wholeNumber } from "../console/option-values.ts";
 import { checkBucket, connect, connectionFlags, splitAddress } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
@@ -101,7 +101,7 @@ export function commandToResolve(address: string, context: string): string {
 }
 
 function siblingText({ value, valueB64, large, size = 0 }: SiblingAnswer): string {
-  if (large === true) return sizeText(size);
+  if (large === true) return formatBytes(size);
   return value ?? (valueB64 === undefined ? "" : `base64:${valueB64}`);
 }
 

@@ -1,11 +1,11 @@
 /** The recommended node count: the query, the advice as text, and the actuator (`Hand`) that applies it. */
 import { messageOf } from "../../base/errors.ts";
 import { loadPercent, loadText } from "../../base/text/load-text.ts";
-import { formatDurationMs } from "../../base/text/spellings.ts";
+import { formatBytes, formatSpanMs } from "../../base/text/rounded.ts";
 import type { Client } from "../../client/client.ts";
 import type { ScaleLimits, ScaleQuestion, ScaleSummary } from "../../administration/scaling.ts";
 import { type Options, durationIfGiven, numberIfGiven } from "../console/option-values.ts";
-import { type Column, counted, sizeText, tableLines } from "../console/table.ts";
+import { type Column, counted, tableLines } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 
 /** The most nodes that a layout can have. */
@@ -51,13 +51,6 @@ export function adviceText({ nodes, wanted, load, because, hold }: ScaleSummary)
   return `${keep} for now: ${reason}, but scaling is on hold: ${hold}`;
 }
 
-/** Whole minutes are close enough. */
-function aboutTime(seconds: number): string {
-  return seconds < 60
-    ? "less than a minute"
-    : `about ${formatDurationMs(Math.round(seconds / 60) * 60_000)}`;
-}
-
 const COLUMNS: readonly Column<ScaleSummary["of"][number]>[] = [
   { title: "node", widthMin: 8, cell: ({ node }) => node },
   { title: "load", align: "right", cell: ({ load }) => loadPercent(load) },
@@ -68,7 +61,9 @@ export function adviceLines(advice: ScaleSummary, width: number): readonly strin
   const moves =
     bytes === 0
       ? []
-      : [`the change moves about ${sizeText(bytes)}, which takes ${aboutTime(seconds)}`];
+      : [
+          `the change moves about ${formatBytes(bytes)}, which takes about ${formatSpanMs(seconds * 1000)}`,
+        ];
   return [adviceText(advice), ...moves, "", ...tableLines(COLUMNS, advice.of, width)];
 }
 

@@ -3,6 +3,7 @@
  * for `--json`.
  */
 
+import { formatSpanMs } from "../../base/text/rounded.ts";
 import { FEATURE_NAMES } from "../../simulator/plan.ts";
 import { STATES } from "../../simulator/troubles.ts";
 import type { PlanSizes } from "../../simulator/tell-plan.ts";
@@ -66,7 +67,7 @@ export function reportLine({ name, verdict }: SimReport): string {
   const struck = Object.values(verdict.faults).reduce((sum, count) => sum + count, 0);
   return (
     `${name}: ${how}, ${countText(figures.operations)} operations, ${share.toFixed(1)} % ok, ` +
-    `${struck} faults and changes, ${names}${spanText(figures.virtualMs)}, trace ${trace}`
+    `${struck} faults and changes, ${names}${formatSpanMs(figures.virtualMs)}, trace ${trace}`
   );
 }
 
@@ -123,7 +124,7 @@ function factsOf({ request: { source }, totals, elapsedMs }: Moment): Fact[] {
   return [
     "plan" in source ? ["plan", source.path] : ["seeds", seeds(source.first)],
     ...workFacts(totals),
-    ["real time", spanText(elapsedMs)],
+    ["real time", formatSpanMs(elapsedMs)],
     ...(single ? [] : [["broken runs", `${totals.broken.length}`] as const]),
   ];
 }
@@ -346,7 +347,7 @@ function workFacts(totals: SimTotals, elapsedMs?: number): Fact[] {
           `, ${countText(Math.round(1000 * perMs(totals.events)))} a second`,
         ];
   return [
-    ["virtual time", spanText(totals.virtualMs) + times],
+    ["virtual time", formatSpanMs(totals.virtualMs) + times],
     [
       "operations",
       `${countText(operations)}: ok ${share(ok)}, failed ${share(failed)}, unknown ${share(unknown)}`,
@@ -355,19 +356,6 @@ function workFacts(totals: SimTotals, elapsedMs?: number): Fact[] {
     ["recoveries", `${countText(kills)} after kills, ${countText(powerLosses)} after power losses`],
     ["events", countText(totals.events) + perSecond],
   ];
-}
-
-/** `0.8 s`, `41 min 12 s`, `3 h 02 min`. */
-export function spanText(ms: number): string {
-  const seconds = ms / 1000;
-  if (seconds < 60) return `${seconds.toFixed(1)} s`;
-  const minutes = Math.floor(seconds / 60);
-  if (minutes < 60) return `${minutes} min ${pad(Math.floor(seconds % 60))} s`;
-  return `${countText(Math.floor(minutes / 60))} h ${pad(minutes % 60)} min`;
-}
-
-function pad(count: number): string {
-  return String(count).padStart(2, "0");
 }
 
 const BAR_PLACES = 40;
@@ -405,8 +393,8 @@ export function momentLine(moment: Moment): string {
   const { runs, broken, operations, virtualMs } = moment.totals;
   const share = (moment.totals.shareOf(moment.totals.ok) * 100).toFixed(1);
   return [
-    `${spanText(moment.elapsedMs)}: ${countText(runs)} runs, ${broken.length} broken`,
-    `${spanText(virtualMs)} of virtual time`,
+    `${formatSpanMs(moment.elapsedMs)}: ${countText(runs)} runs, ${broken.length} broken`,
+    `${formatSpanMs(virtualMs)} of virtual time`,
     `${countText(operations)} operations, ${share} % ok`,
     ...doingNow(moment),
   ].join(", ");
@@ -415,7 +403,7 @@ export function momentLine(moment: Moment): string {
 function doingNow({ lanes, nowMs }: Moment): string[] {
   return lanes.map(
     ({ name, sinceMs, doing }) =>
-      `${name} for ${spanText(nowMs - sinceMs)}${doing === "" ? "" : ` (${doing})`}`,
+      `${name} for ${formatSpanMs(nowMs - sinceMs)}${doing === "" ? "" : ` (${doing})`}`,
   );
 }
 
@@ -436,12 +424,12 @@ function factsNow(moment: Moment): Fact[] {
   const { totals, elapsedMs } = moment;
   const { count, forMs } = moment.request.source;
   const of = count === Infinity ? "" : ` of ${countText(count)}`;
-  const limit = forMs === Infinity ? "" : ` of ${spanText(forMs)}`;
+  const limit = forMs === Infinity ? "" : ` of ${formatSpanMs(forMs)}`;
   const newest = totals.broken.slice(-NAMED_MAX).toReversed();
   const names = newest.length === 0 ? "" : `: ${newest.map(({ name }) => name).join(", ")}`;
   return [
     ["runs", `${countText(totals.runs)}${of}, ${totals.broken.length} broken${names}`],
-    ["real time", `${spanText(elapsedMs)}${limit}`],
+    ["real time", `${formatSpanMs(elapsedMs)}${limit}`],
     ...workFacts(totals, elapsedMs),
     ["now", doingNow(moment).join(", ")],
   ];

@@ -6,6 +6,7 @@
  */
 import { EMPTY_BYTES, concatBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import { forEachConcurrently } from "../../cluster/peers/pacing/for-each-concurrently.ts";
 import { CURRENT_FILE, IDENTITY_FILE, LOCK_FILE, SPARE_FILE } from "../../storage/file-names.ts";
 import { DirectoryPlace } from "../../backup/places/directory-place.ts";
@@ -13,7 +14,6 @@ import type { Place } from "../../backup/places/place.ts";
 import { type SavedFile, readSavedFile, writeSavedFile } from "../../backup/format/saved-file.ts";
 import type { Options } from "../console/option-values.ts";
 import { Progress } from "../console/progress.ts";
-import { sizeText } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";
 import { bytesOf, openArchive } from "../../backup/snapshots/archive.ts";
 import { fileNameOf } from "../../backup/snapshots/manifest.ts";
@@ -61,7 +61,7 @@ export async function fetchSnapshot(name: string, options: Options): Promise<voi
     await target.write(last, concatBytes(...(await Array.fromAsync(readSavedFile(source, file)))));
   }
   print(
-    `fetched snapshot ${name} of ${node} into ${target.shown}: ${files.length} files, ${sizeText(totalBytes)}`,
+    `fetched snapshot ${name} of ${node} into ${target.shown}: ${files.length} files, ${formatBytes(totalBytes)}`,
   );
 }
 

@@ -1,6 +1,7 @@
 /** `hutch snapshot ls --from PLACE` and `hutch snapshot rm NAME --from PLACE`. Neither needs a cluster. */
 import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import { refuseBadName } from "../../storage/snapshot-files.ts";
 import {
   type Entry,
@@ -24,7 +25,7 @@ import { confirmAsIs } from "../console/confirm.ts";
 import { splitAddress } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { printAnswer } from "../console/screen.ts";
-import { type Column, counted, sizeText, tableLines } from "../console/table.ts";
+import { type Column, counted, tableLines } from "../console/table.ts";
 import { print, visible } from "../console/terminal.ts";
 import { PENDING_SUFFIX, SnapshotArchive, bytesOf } from "../../backup/snapshots/archive.ts";
 import { removeUploaded } from "../../backup/snapshots/removal.ts";
@@ -43,7 +44,7 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: "taken", cell: ({ created }) => created?.replace("T", " ").slice(0, 19) ?? "" },
   { title: "state", cell: ({ state }) => state },
   { title: "nodes", cell: ({ nodes }) => nodes.join(", ") },
-  { title: "data", align: "right", cell: ({ bytes }) => sizeText(bytes) },
+  { title: "data", align: "right", cell: ({ bytes }) => formatBytes(bytes) },
 ];
 
 export async function listUploaded(options: Options): Promise<void> {
@@ -104,7 +105,7 @@ export async function removeUploadedSnapshot(name: string, options: Options): Pr
   if (!(await archive.names()).includes(name)) return removeDatedBackup(place, name, options);
   if (!(await confirmAsIs(`Remove snapshot "${name}" from ${shown}?`, options))) return;
   const freedBytes = await removeUploaded(archive, [name]);
-  print(`removed snapshot ${name} from ${shown}, which freed ${sizeText(freedBytes)}`);
+  print(`removed snapshot ${name} from ${shown}, which freed ${formatBytes(freedBytes)}`);
 }
 
 async function removeDatedBackup(place: Place, name: string, options: Options): Promise<void> {

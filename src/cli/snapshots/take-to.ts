@@ -6,6 +6,7 @@
  * same command can continue. The next upload to the place removes it, so a schedule leaves at most one per place.
  */
 import { HutchError } from "../../base/errors.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import { refuseBadName } from "../../storage/snapshot-files.ts";
 import {
   type Found,
@@ -25,7 +26,7 @@ import { ask } from "../../administration/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { terminalWidth } from "../console/screen.ts";
-import { type Column, sizeText, tableLines } from "../console/table.ts";
+import { type Column, tableLines } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";
 import {
   type SnapshotArchive,
@@ -53,8 +54,8 @@ const TEMPORARY = /^upload-[0-9a-f]{8}-[0-9a-f]{16}$/;
 const COLUMNS: readonly Column<UploadCounts>[] = [
   { title: "node", cell: ({ node }) => node },
   { title: "files", align: "right", cell: ({ files }) => files },
-  { title: "uploaded", align: "right", cell: ({ uploadedBytes }) => sizeText(uploadedBytes) },
-  { title: "reused", align: "right", cell: ({ reusedBytes }) => sizeText(reusedBytes) },
+  { title: "uploaded", align: "right", cell: ({ uploadedBytes }) => formatBytes(uploadedBytes) },
+  { title: "reused", align: "right", cell: ({ reusedBytes }) => formatBytes(reusedBytes) },
 ];
 
 export async function takeTo(given: string | undefined, options: Options): Promise<void> {
@@ -163,7 +164,7 @@ async function prune(
   );
   const freedBytes = await removeUploaded(archive, outdated);
   if (outdated.length > 0)
-    note(`removed ${outdated.join(", ")}, which freed ${sizeText(freedBytes)}`);
+    note(`removed ${outdated.join(", ")}, which freed ${formatBytes(freedBytes)}`);
 }
 
 function show(
@@ -182,7 +183,7 @@ function show(
   else {
     for (const line of tableLines(COLUMNS, nodes, terminalWidth())) print(line);
     const lacks = missing.length === 0 ? "" : `; it still lacks ${missing.join(", ")}`;
-    const sizes = `uploaded ${sizeText(uploadedBytes)}, reused ${sizeText(reusedBytes)}`;
+    const sizes = `uploaded ${formatBytes(uploadedBytes)}, reused ${formatBytes(reusedBytes)}`;
     print(`snapshot ${name} is in ${shown}: ${sizes}${lacks}`);
   }
   note(`The files hold all data and the cluster's secret: restrict access to ${shown}.`);

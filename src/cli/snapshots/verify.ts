@@ -1,9 +1,9 @@
 /** Verifies uploaded node snapshots without a cluster: every file of every manifest, by length and SHA-256 sum. */
 import { HutchError } from "../../base/errors.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import { forEachConcurrently } from "../../cluster/peers/pacing/for-each-concurrently.ts";
 import type { Place } from "../../backup/places/place.ts";
 import { type SavedFile, readSavedFile } from "../../backup/format/saved-file.ts";
-import { sizeText } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";
 import { SnapshotArchive, type UploadedSnapshot, bytesOf } from "../../backup/snapshots/archive.ts";
 
@@ -41,7 +41,7 @@ export async function verifyUploadedSnapshots(place: Place): Promise<void> {
     if (missing.length === 0) completeCount++;
     const lacks = missing.length === 0 ? "" : `, but lacks ${missing.join(", ")}`;
     const names = nodes.map(({ node }) => node).join(", ");
-    print(`snapshot ${name} is intact${lacks}: ${sizeText(bytesOf(nodes))} of ${names}`);
+    print(`snapshot ${name} is intact${lacks}: ${formatBytes(bytesOf(nodes))} of ${names}`);
   }
   const tried = `Cannot rely on the node snapshots in "${place.shown}"`;
   if (damaged.length > 0)

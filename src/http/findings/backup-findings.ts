@@ -1,6 +1,7 @@
 /** The findings about missing and old backups. */
 import type { Finding } from "../../administration/findings.ts";
-import { type CheckedNode, HOUR_MS, spanText } from "./rule-parts.ts";
+import { formatSpanMs } from "../../base/text/rounded.ts";
+import { type CheckedNode, HOUR_MS } from "./rule-parts.ts";
 
 /** This agrees with the alert in `ops/prometheus/rules.yml`. */
 const BACKUP_STALE_MS = 30 * HOUR_MS;
@@ -22,7 +23,7 @@ export function backupFindings(
       ? (["backup-missing", `No backup is recorded${where}.`] as const)
       : ([
           "backup-stale",
-          `The last backup recorded${where} is ${spanText(nowMs - lastMs)} old.`,
+          `The last backup recorded${where} is ${formatSpanMs(nowMs - lastMs)} old.`,
         ] as const);
   return [{ code, severity: "warning", nodes: [], message, remedy }];
 }

@@ -1,6 +1,7 @@
 /** The findings about the data in buckets: large values, undecided kinds, strong keys and tombstones. */
 import type { Finding, NearlyFullCollection } from "../../administration/findings.ts";
-import { type CheckedNode, LOST_NODE_REMEDY, about, listed, spanText } from "./rule-parts.ts";
+import { formatSpanMs } from "../../base/text/rounded.ts";
+import { type CheckedNode, LOST_NODE_REMEDY, about, listed } from "./rule-parts.ts";
 
 export function valueSizeFindings(nodes: readonly CheckedNode[]): Finding[] {
   const all = nodes
@@ -79,7 +80,7 @@ export function collectionFindings(nodes: readonly CheckedNode[]): Finding[] {
     .sort((a, b) => b.forMs - a.forMs);
   const members = held.filter(({ by }) => by !== "").map(({ by }) => ({ name: by }));
   const heldText = (cause: string): string =>
-    `Deleted and expired keys keep their disk space, so far for ${spanText(held[0]!.forMs)} ` +
+    `Deleted and expired keys keep their disk space, so far for ${formatSpanMs(held[0]!.forMs)} ` +
     `beyond gc-delay, because ${cause}.`;
   const heldUp = { code: "collection-held-up", severity: "warning" } as const;
   const change = "Finish the change. `hutch layout` shows what it waits for.";

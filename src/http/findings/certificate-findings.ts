@@ -1,6 +1,7 @@
 /** The findings about certificates that expire. */
 import type { Finding, Note } from "../../administration/findings.ts";
-import { type CheckedNode, DAY_MS, about, listed, spanText, namesOf } from "./rule-parts.ts";
+import { formatSpanMs } from "../../base/text/rounded.ts";
+import { type CheckedNode, DAY_MS, about, listed, namesOf } from "./rule-parts.ts";
 
 /** This agrees with the alert in `ops/prometheus/rules.yml`. */
 const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
@@ -29,7 +30,7 @@ export function certificateFindings(nodes: readonly CheckedNode[], nowMs: number
       { code: "certificate-expires", severity: "warning", remedy: remedyOf(expiring) },
       (names, first) =>
         `A certificate expires soon on ${names} (${settings(expiring)}), ` +
-        `the first in ${spanText(first.expiresAtMs - nowMs)}.`,
+        `the first in ${formatSpanMs(first.expiresAtMs - nowMs)}.`,
     ),
   ];
 }

@@ -1,5 +1,5 @@
 /** The findings about the clocks of the nodes. */
-import { offsetText } from "../../base/text/spellings.ts";
+import { formatOffsetMs } from "../../base/text/spellings.ts";
 import type { Finding } from "../../administration/findings.ts";
 import { type CheckedNode, about, listed, namesOf } from "./rule-parts.ts";
 
@@ -18,7 +18,7 @@ export function clockFindings(nodes: readonly CheckedNode[]): Finding[] {
     .sort((a, b) => Math.abs(b.other.offsetMs) - Math.abs(a.other.offsetMs));
   const wrongNames = new Set(namesOf(wrong));
   const offsets = wrong.map(
-    ({ name, offsetMs }) => `${name} is ${offsetText(offsetMs)} the majority`,
+    ({ name, offsetMs }) => `${name} is ${formatOffsetMs(offsetMs)} the majority`,
   );
   return [
     ...about(
@@ -38,13 +38,13 @@ export function clockFindings(nodes: readonly CheckedNode[]): Finding[] {
         remedy: "Find the wrong clock, correct it, and check NTP.",
       },
       (_names, { name, offsetMs, reporter }) =>
-        `The clock of ${name} is ${offsetText(offsetMs)} that of ${reporter}, and no majority agrees on the time.`,
+        `The clock of ${name} is ${formatOffsetMs(offsetMs)} that of ${reporter}, and no majority agrees on the time.`,
     ),
     ...about(
       apart,
       { code: "clocks-apart", severity: "warning", remedy: "Check NTP on these machines." },
       (_names, { name, other }) =>
-        `The clock of ${other.name} is ${offsetText(other.offsetMs)} that of ${name}, ` +
+        `The clock of ${other.name} is ${formatOffsetMs(other.offsetMs)} that of ${name}, ` +
         "so values and leases may expire that much early.",
     ),
     ...about(
@@ -56,7 +56,7 @@ export function clockFindings(nodes: readonly CheckedNode[]): Finding[] {
       },
       (names, { name, clockStepMs = 0 }) =>
         `Writes are refused on ${names}, because the clock has jumped forward ` +
-        `(${name} is ${offsetText(clockStepMs)} its earlier time).`,
+        `(${name} is ${formatOffsetMs(clockStepMs)} its earlier time).`,
     ),
   ];
 }

@@ -1,6 +1,7 @@
 /** The findings about groups that are too large, and about buckets that lack them. */
 import type { Finding, LargeGroup } from "../../administration/findings.ts";
 import { GROUPED_SUFFIX } from "../../base/bucket-name.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import { type CheckedNode, listed } from "./rule-parts.ts";
 
 const LARGE_BYTES_MIN = 256 * 1024 * 1024;
@@ -18,7 +19,7 @@ export function largeGroupFindings(groups: readonly LargeGroup[]): Finding[] {
   const which =
     group.length === 0 ? "A group" : `The group ${JSON.stringify(new TextDecoder().decode(group))}`;
   const message =
-    `${which} of bucket ${bucket} fills a partition of about ${Math.round(bytes / 2 ** 20)} MiB, ` +
+    `${which} of bucket ${bucket} fills a partition of about ${formatBytes(bytes)}, ` +
     `which is ${Math.round(100 * share)} % of the data on ${node}.`;
   const remedy =
     "Further nodes cannot share a group. Split it, for example by month: room7-2026-12/.";

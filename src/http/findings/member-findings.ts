@@ -1,6 +1,7 @@
 /** The findings about who is a member: shared names, joins that wait, and automatic removals. */
 import type { Finding, Namesakes } from "../../administration/findings.ts";
-import { type CheckedNode, about, listed, countdownText } from "./rule-parts.ts";
+import { formatSpanMs } from "../../base/text/rounded.ts";
+import { type CheckedNode, about, listed } from "./rule-parts.ts";
 
 export function nameFindings(shared: readonly Namesakes[]): Finding[] {
   const members = shared[0]?.members ?? [];
@@ -50,7 +51,7 @@ export function removalFindings(nodes: readonly CheckedNode[]): Finding[] {
         severity: "warning",
         remedy: "To keep a node, start it before then.",
       },
-      (names, { leftMs }) => `${names} will be removed in ${countdownText(leftMs)}.`,
+      (names, { leftMs }) => `${names} will be removed in ${formatSpanMs(leftMs)}.`,
     ),
     ...about(
       down.filter(({ obstacle }) => obstacle !== ""),
@@ -89,7 +90,7 @@ export function pastRemovalFindings(nodes: readonly CheckedNode[], nowMs: number
       },
       (names) =>
         `${names} ${removed.length === 1 ? "was" : "were"} removed automatically ` +
-        `${countdownText(Math.max(0, nowMs - atMs))} ago.`,
+        `${formatSpanMs(Math.max(0, nowMs - atMs))} ago.`,
     ),
   );
 }

@@ -1,6 +1,7 @@
 /** The findings about the memory, the file descriptors and the disk of a node. */
 import type { Finding } from "../../administration/findings.ts";
-import { type CheckedNode, about, countdownText, listed, namesOf } from "./rule-parts.ts";
+import { formatBytes, formatSpanMs } from "../../base/text/rounded.ts";
+import { type CheckedNode, about, listed, namesOf } from "./rule-parts.ts";
 
 /** Each connection, SSTable and blob takes a file descriptor. */
 const OPEN_FILES_LIMIT_MIN = 16_384;
@@ -10,7 +11,6 @@ const OPEN_FILES_EXHAUSTED_SHARE = 0.8;
 export type SpaceAdvice = (full: readonly string[]) => string;
 
 export function memoryFindings(nodes: readonly CheckedNode[]): Finding[] {
-  const mib = (bytes: number): number => Math.round(bytes / 2 ** 20);
   const caches = listed(nodes.flatMap(({ fullCaches = [] }) => fullCaches));
   return [
     ...about(
@@ -24,7 +24,7 @@ export function memoryFindings(nodes: readonly CheckedNode[]): Finding[] {
       },
       (names, { name, heldBytes, limitBytes }) =>
         `Writes are refused for lack of memory on ${names} ` +
-        `(${name} holds ${mib(heldBytes)} MiB, and may fill 80 % of ${mib(limitBytes)} MiB).`,
+        `(${name} holds ${formatBytes(heldBytes)}, and may fill 80 % of ${formatBytes(limitBytes)}).`,
     ),
     ...about(
       nodes.flatMap(({ name, memoryRise }) => (memoryRise ? [{ name, ...memoryRise }] : [])),
@@ -36,8 +36,8 @@ export function memoryFindings(nodes: readonly CheckedNode[]): Finding[] {
           "`/metrics` for a bug report, and restart the node before it reaches `memory-limit`.",
       },
       (names, { name, bytes, spanMs }) =>
-        `The memory keeps rising on ${names} (${name} has gained ${mib(bytes)} MiB in the last ` +
-        `${countdownText(spanMs)}, besides caches and Bloom filters).`,
+        `The memory keeps rising on ${names} (${name} has gained ${formatBytes(bytes)} in the last ` +
+        `${formatSpanMs(spanMs)}, besides caches and Bloom filters).`,
     ),
     ...about(
       nodes.filter(({ fullCaches = [] }) => fullCaches.length > 0),
@@ -108,7 +108,7 @@ export function snapshotFindings(nodes: readonly CheckedNode[]): Finding[] {
     },
     (names, { name, snapshotBytes = 0 }) =>
       `Snapshots keep more disk space than the data on ${names} ` +
-      `(on ${name}: ${Math.round(snapshotBytes / 2 ** 20)} MiB).`,
+      `(on ${name}: ${formatBytes(snapshotBytes)}).`,
   );
 }
 
@@ -122,7 +122,7 @@ export function pauseFindings(nodes: readonly CheckedNode[]): Finding[] {
     },
     (names, { name, pausedDeadBytes = 0 }) =>
       `Dead bytes stay on ${names}, because the disk has too little room beside the node snapshots ` +
-      `(on ${name}: ${Math.round(pausedDeadBytes / 2 ** 20)} MiB).`,
+      `(on ${name}: ${formatBytes(pausedDeadBytes)}).`,
   );
 }
 

@@ -38,17 +38,6 @@ export function listed(items: readonly string[]): string {
   return shown.length === 0 ? last : `${shown.join(", ")} and ${last}`;
 }
 
-export function spanText(ms: number): string {
-  if (ms >= 2 * DAY_MS) return `${Math.floor(ms / DAY_MS)} days`;
-  return ms >= 2 * HOUR_MS ? `${Math.floor(ms / HOUR_MS)} hours` : "less than 2 hours";
-}
-
-export function countdownText(ms: number): string {
-  if (ms >= 2 * HOUR_MS) return spanText(ms);
-  const seconds = Math.ceil(ms / 1000);
-  return seconds >= 120 ? `${Math.floor(seconds / 60)} minutes` : `${seconds} s`;
-}
-
 export const SAME_TLS =
   "All nodes need `peer-cert`, `peer-key` and `peer-ca`, or none, and each `peer-ca` must hold the authorities of " +
   "all certificates, which must not have expired. Restart the nodes whose settings or files you change.";

@@ -1,6 +1,8 @@
 /** What the dashboard knows of a bucket: its kind, its size and the properties that are not at their defaults. */
 
-import { formatBytes, formatCount } from "../parts/format.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
+import { formatDurationMs } from "../../base/text/spellings.ts";
+import { formatCount } from "../parts/format.ts";
 
 /** An entry of `GET /v1/buckets`. */
 export interface BucketFacts {
@@ -44,25 +46,13 @@ export function propertiesOf(bucket: BucketFacts): readonly string[] {
     hasQuorums && bucket.strict === true && "strict quorum",
     hasQuorums && bucket.blindPut === "sibling" && "blind PUT adds a sibling",
     hasQuorums && siblingsMax !== 50 && `up to ${formatCount(siblingsMax)} siblings`,
-    ttl > 0 && `TTL ${exactDuration(ttl)}`,
+    ttl > 0 && `TTL ${formatDurationMs(ttl * 1000)}`,
     bucket.expiryEvents === true && "expiry events",
     valueBytesMax !== 2 ** 20 && `values up to ${formatBytes(valueBytesMax)}`,
     !!quotaBytes && `quota ${formatBytes(quotaBytes)}`,
     bucket.readOnly === true && "read-only",
     ...links.map((addresses) => `linked to ${addresses}`),
   ].filter((property) => property !== false);
-}
-
-const UNITS = [
-  ["d", 86_400],
-  ["h", 3600],
-  ["min", 60],
-] as const;
-
-/** Uses the largest unit that needs no rounding. */
-function exactDuration(seconds: number): string {
-  const [unit, size] = UNITS.find(([, each]) => seconds % each === 0) ?? ["s", 1];
-  return `${seconds / size} ${unit}`;
 }
 
 export type BucketOrder = "name" | "bytes" | "keys";

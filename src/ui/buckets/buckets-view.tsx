@@ -1,10 +1,11 @@
 /** All buckets with kind, size and properties, one page at a time. Each name links to the bucket's keys. */
 import { useState } from "preact/hooks";
+import { formatBytes } from "../../base/text/rounded.ts";
 import { isKnownSize, isOldSize } from "../../base/text/uncounted.ts";
 import { bucketsThere } from "../keys/key-client.ts";
 import { hashOf } from "../keys/keys-place.ts";
 import { Choice } from "../parts/choice.tsx";
-import { counted, formatBytes, formatCount, sinceText } from "../parts/format.ts";
+import { counted, formatCount, sinceText } from "../parts/format.ts";
 import { useLoaded } from "../parts/loaded.ts";
 import { Pager } from "../parts/pager.tsx";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";

@@ -1,9 +1,10 @@
 /** The hints that nodes hold for replicas that could not take a write (hinted handoff). */
+import { formatBytes, formatSpanMs } from "../../base/text/rounded.ts";
 import { uncountedIn } from "../../base/text/uncounted.ts";
 import type { HeldForNode } from "../../administration/reports.ts";
 import { useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";
-import { formatAge, formatBytes, formatCount } from "../parts/format.ts";
+import { formatCount } from "../parts/format.ts";
 import { NodeState } from "../parts/node-state.tsx";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";
 import { Uncounted } from "../parts/uncounted.tsx";
@@ -18,7 +19,7 @@ export function HintsView() {
     column("State", ({ node }) => <NodeState state={stateOf(node)} />),
     numbers("Hints", ({ count }) => formatCount(count)),
     numbers("Size", ({ bytes }) => formatBytes(bytes)),
-    numbers("Age of the oldest", ({ oldestMs }) => formatAge(atMs - oldestMs)),
+    numbers("Age of the oldest", ({ oldestMs }) => formatSpanMs(atMs - oldestMs)),
   ];
   return (
     <>

@@ -4,8 +4,8 @@
  * screen readers.
  */
 import type { ExplainAnswer, RingSummary } from "../../administration/reports.ts";
+import { formatLatencyMs } from "../../base/text/rounded.ts";
 import { useLive } from "../live/live.ts";
-import { formatMs } from "../parts/format.ts";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";
 import { ExplainRing } from "./explain-ring.tsx";
 import { Failure } from "../parts/work.tsx";
@@ -44,7 +44,7 @@ const COLUMNS: readonly Column<JudgedNode>[] = [
       </code>
     )),
   ),
-  numbers("Latency", ({ reachable, latencyMs }) => (reachable ? formatMs(latencyMs) : "–")),
+  numbers("Latency", ({ reachable, latencyMs }) => (reachable ? formatLatencyMs(latencyMs) : "–")),
 ];
 
 export interface KeyExplainProps {

@@ -1,6 +1,6 @@
 /** A page of a bucket: folders first, then keys, each one button in a list that arrow keys walk through. */
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { formatBytes } from "../parts/format.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import type { ListAnswer } from "../../client/client.ts";
 import type { ListedJson } from "../../client/wire/listing.ts";
 import { type StoredKey, identityOf, keyOfJson, keyOfPrefix, labelOf } from "./stored-key.ts";

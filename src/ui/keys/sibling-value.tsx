@@ -1,7 +1,7 @@
 /** The value of a sibling. A large one is transferred only when the user asks for it. */
 import { useState } from "preact/hooks";
+import { formatBytes } from "../../base/text/rounded.ts";
 import { Button } from "../parts/button.tsx";
-import { formatBytes } from "../parts/format.ts";
 import { Failure, useWork } from "../parts/work.tsx";
 import { download, fetchBlob } from "./download.ts";
 import type { Sibling, Unloaded } from "./key-client.ts";

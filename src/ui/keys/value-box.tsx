@@ -1,7 +1,7 @@
 /** A value, as text, indented JSON, hexadecimal or a raster image. Stored markup is never rendered. */
 import { useEffect, useState } from "preact/hooks";
+import { formatBytes } from "../../base/text/rounded.ts";
 import { Button } from "../parts/button.tsx";
-import { formatBytes } from "../parts/format.ts";
 import { saveBytes } from "./download.ts";
 import { imageTypeOf } from "./image-type.ts";
 import { type ValueForm, formsOf, shownAs } from "./value-text.ts";

@@ -1,10 +1,10 @@
 /** Times and acknowledgements in words. */
-import { formatAge } from "../parts/format.ts";
+import { formatSpanMs } from "../../base/text/rounded.ts";
 
 export function untilText(expiresAt: string | undefined, nowMs: number): string {
   if (expiresAt === undefined) return "never";
   const leftMs = Date.parse(expiresAt) - nowMs;
-  return leftMs <= 0 ? "expired" : `in ${formatAge(leftMs)}`;
+  return leftMs <= 0 ? "expired" : `in ${formatSpanMs(leftMs)}`;
 }
 
 /** `n=3, ok=2, primary=2, hinted=1` as "2 of 3 replicas acknowledged, 1 hinted". */

@@ -5,12 +5,13 @@
 import { useState } from "preact/hooks";
 import type { ChangeRequest, LayoutSummary, StagedChange } from "../../administration/reports.ts";
 import type { ScaleAdvice } from "../../administration/scaling.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import { client } from "../api.ts";
 import { useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";
 import { Card } from "../parts/card.tsx";
 import { Confirm } from "../parts/dialog.tsx";
-import { counted, formatBytes, listed } from "../parts/format.ts";
+import { counted, listed } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";
 import { Failure, type Work, useWork } from "../parts/work.tsx";
 import { wordsOfAdvice } from "./advice.ts";

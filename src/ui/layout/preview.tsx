@@ -3,7 +3,8 @@
  * over zones, objections.
  */
 import type { PreviewSummary, SpreadCounts } from "../../administration/reports.ts";
-import { counted, formatBytes } from "../parts/format.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
+import { counted } from "../parts/format.ts";
 import { usePages } from "../parts/node-pages.tsx";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";
 

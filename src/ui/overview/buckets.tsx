@@ -1,8 +1,9 @@
 /** Details of caches and linked buckets. Renders nothing if there are none. */
 import type { CacheReport, CacheSummary, LinkSummary } from "../../administration/reports.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import { atShownNode, useLive } from "../live/live.ts";
 import { Card } from "../parts/card.tsx";
-import { formatBytes, formatCount, formatPercent, listed } from "../parts/format.ts";
+import { formatCount, formatPercent, listed } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";
 import { Meter } from "../parts/meter.tsx";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";

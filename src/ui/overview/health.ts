@@ -1,9 +1,10 @@
 /** The health of a cluster in one sentence: what works, and what it means where something does not. */
+import { formatSpanMs } from "../../base/text/rounded.ts";
 import type { LiveSample } from "../../http/api/live-api.ts";
 import type { LinkSummary } from "../../administration/reports.ts";
 import type { BucketFacts } from "../buckets/bucket-facts.ts";
 import { type Outage, outageOf } from "./outage.ts";
-import { counted, formatAge, formatCount, listed } from "../parts/format.ts";
+import { counted, formatCount, listed } from "../parts/format.ts";
 
 export interface Health {
   readonly level: "good" | "warn" | "bad";
@@ -110,7 +111,7 @@ function healthOfNodes(sample: LiveSample, outage: Outage): Health {
     return {
       level: "warn",
       title: "All nodes are up; hinted handoff is in progress",
-      detail: `${counted(held, "hint")} pending; the oldest has waited ${formatAge(atMs - oldest)}.`,
+      detail: `${counted(held, "hint")} pending; the oldest has waited ${formatSpanMs(atMs - oldest)}.`,
     };
   }
   return {

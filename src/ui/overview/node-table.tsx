@@ -1,8 +1,9 @@
 /** All nodes with state, suspicion level, load, data and hints. */
 import type { NodeSummary } from "../../administration/reports.ts";
+import { formatBytes } from "../../base/text/rounded.ts";
 import type { LiveSample } from "../../http/api/live-api.ts";
 import { coloursOf } from "../parts/colours.ts";
-import { formatBytes, formatCount } from "../parts/format.ts";
+import { formatCount } from "../parts/format.ts";
 import { Meter } from "../parts/meter.tsx";
 import { troubleOf, usePages } from "../parts/node-pages.tsx";
 import { NodeState, zoneText } from "../parts/node-state.tsx";

@@ -2,6 +2,7 @@
  * The cluster at a glance: its health, its nodes, and the current activity of the node that serves
  * the page.
  */
+import { formatBytes, formatLatencyMs } from "../../base/text/rounded.ts";
 import { uncountedIn } from "../../base/text/uncounted.ts";
 import type { LiveRates, LiveSample } from "../../http/api/live-api.ts";
 import { latencyIn, pointsOf } from "../live/history.ts";
@@ -11,7 +12,7 @@ import { bucketsThere } from "../keys/key-client.ts";
 import { Card } from "../parts/card.tsx";
 import { Chart, type Line } from "../parts/chart.tsx";
 import { Fact } from "../parts/fact.tsx";
-import { formatBytes, formatCount, formatMs, formatRate, sinceText } from "../parts/format.ts";
+import { formatCount, formatRate, sinceText } from "../parts/format.ts";
 import { useLoaded } from "../parts/loaded.ts";
 import { roundOf } from "../repair/verified.ts";
 import { Scopes } from "../session/scopes.tsx";
@@ -196,7 +197,7 @@ function Charts({ state }: { readonly state: LiveState }) {
           title={`Latency on ${node}`}
           shaded={shaded}
           seconds={seconds}
-          format={formatMs}
+          format={formatLatencyMs}
           topMin={1}
           quiet={<p>No requests to measure.</p>}
           lines={[

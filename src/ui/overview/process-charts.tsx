@@ -1,8 +1,8 @@
 /** The memory of the node that serves the page, and its pauses for garbage collection. */
+import { formatBytes, formatLatencyMs } from "../../base/text/rounded.ts";
 import type { LiveRuntime } from "../../http/api/live-api.ts";
 import type { Point } from "../live/history.ts";
 import { Chart, type ChartProps, type Line } from "../parts/chart.tsx";
-import { formatBytes, formatMs } from "../parts/format.ts";
 
 const MIB = 1024 * 1024;
 
@@ -33,7 +33,7 @@ export function ProcessCharts({ node, points, ...time }: ProcessChartsProps) {
       <Chart
         {...time}
         title={`Longest GC pause on ${node}`}
-        format={formatMs}
+        format={formatLatencyMs}
         topMin={10}
         quiet={<p>No garbage collections to show.</p>}
         lines={[

@@ -2,7 +2,7 @@
 import type { TransferSummary } from "../../administration/reports.ts";
 import { transferSteps } from "../../base/text/transfer-text.ts";
 import { Card } from "../parts/card.tsx";
-import { counted, formatBytes } from "../parts/format.ts";
+import { counted } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";
 import { Failure } from "../parts/work.tsx";
 
@@ -12,7 +12,7 @@ export function Transfer() {
   const { value, error } = useAnswer<TransferSummary>("/v1/cluster/transfer", {
     everyMs: EVERY_MS,
   });
-  const steps = value === undefined ? [] : transferSteps(value, formatBytes);
+  const steps = value === undefined ? [] : transferSteps(value);
   if (value === undefined || steps.length === 0) return null;
   const lacking = counted(value.incompletePartitions, "partition lacks", "partitions lack");
   return (

@@ -136,7 +136,7 @@ function optionsOf({ lines, format, topMin, steps }: PlotProps, width: number): 
       {
         ...axis,
         scale: "y",
-        size: 62,
+        size: 76,
         space: 36,
         ...(steps && { incrs: [...steps] }),
         values: (_, ticks) => ticks.map((tick) => format(tick)),

@@ -1,4 +1,5 @@
 /** The anti-entropy of this node, and when each partition was last found or made consistent. */
+import { formatBytes } from "../../base/text/rounded.ts";
 import { fewNames } from "../../base/text/uncounted.ts";
 import type { Job, RepairSummary, RingSummary } from "../../administration/reports.ts";
 import { client } from "../api.ts";
@@ -6,7 +7,7 @@ import { atShownNode, useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";
 import { Card } from "../parts/card.tsx";
 import { Fact } from "../parts/fact.tsx";
-import { formatBytes, formatCount, formatPercent, sinceText } from "../parts/format.ts";
+import { formatCount, formatPercent, sinceText } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";
 import { Failure, useWork } from "../parts/work.tsx";
 import {

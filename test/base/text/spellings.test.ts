@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { formatBytes, formatLatencyMs, formatSpanMs } from "../../../src/base/text/rounded.ts";
 import {
   formatDurationMs,
   formatSizeBytes,
@@ -94,4 +95,17 @@ test("switches, words and lists", () => {
     ["INFO", "Warning", "error", "err", "infos"].map((text) => parseWord(text, levels)),
   ).toEqual(["info", "warn", "ERROR", "ERROR", undefined]);
   expect(parseList(" a, b ,,c, ")).toEqual(["a", "b", "c"]);
+});
+
+test.each([
+  [formatBytes, [-1, 0.4, 1023, 1023.6, 1536, 5e15], "0 B, 0 B, 1023 B, 1.0 KiB, 1.5 KiB, 4.4 PiB"],
+  [formatSpanMs, [-5000, 400, 119_400, 119_600, NaN, Infinity], "0 s, 0 s, 119 s, 2 min, ?, ?"],
+  [
+    formatSpanMs,
+    [1.999, 2, 47.9, 48, 71].map((hours) => hours * HOUR_MS),
+    "119 min, 2 h, 47 h, 2 days, 2 days",
+  ],
+  [formatLatencyMs, [0, 0.123, 1.25, 56, 2000], "0 ms, 0.12 ms, 1.3 ms, 56 ms, 2.0 s"],
+])("%p rounds %p for people", (format, values, texts) => {
+  expect(values.map(format).join(", ")).toBe(texts);
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { bar, cutTo, shareBar, sizeText, tableLines } from "../../../src/cli/console/table.ts";
+import { bar, cutTo, shareBar, tableLines } from "../../../src/cli/console/table.ts";
 
 const COLUMNS = [
   { title: "node", cell: ({ id }) => id },
@@ -62,13 +62,7 @@ describe("figures", () => {
     expect(shareBar(1, 3)).toBe("███ 100.0 %");
   });
 
-  test("sizes and cuts are for people", () => {
-    expect([sizeText(0), sizeText(1023), sizeText(1536), sizeText(5e15)]).toEqual([
-      "0 B",
-      "1023 B",
-      "1.5 KiB",
-      "4.4 PiB",
-    ]);
+  test("cuts are for people", () => {
     expect([cutTo("abc", 3), cutTo("abcd", 3), cutTo("東京都", 4)]).toEqual(["abc", "ab…", "東…"]);
   });
 });

@@ -30,7 +30,7 @@ test("adviceText() says what should be, and what waits", () => {
 
 test("adviceLines() shows what the change costs, and the load of each node", () => {
   const lines = adviceLines(ADVICE, 80).join("\n");
-  expect(lines).toContain("moves about 9.0 GiB, which takes about 77m");
+  expect(lines).toContain("moves about 9.0 GiB, which takes about 77 min");
   expect(lines).toMatch(/n1 +130 %/);
   expect(lines).toMatch(/n2 +50 %/);
 });

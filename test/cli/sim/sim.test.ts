@@ -7,7 +7,6 @@ import {
   momentLines,
   type Moment,
   coverageLines,
-  spanText,
   endingJson,
   endingLines,
   EXIT_BY_OUTCOME,
@@ -232,13 +231,13 @@ describe("the running picture", () => {
       "hutch sim  seeds 42 to 45, 2 processes",
       "██████████                                25.0 %",
       "runs          1 of 4, 0 broken",
-      "real time     2.0 s",
-      "virtual time  12.5 s, 6.3 times real time",
+      "real time     2 s",
+      "virtual time  13 s, 6.3 times real time",
       "operations    100: ok 74.0 %, failed 20.0 %, unknown 6.0 %",
       "versions      40 given out, 0 were on lost disks only",
       "recoveries    3 after kills, 2 after power losses",
       "events        9,000, 4,500 a second",
-      "now           seed 43 for 1.1 s, seed 44 for 2.0 s (shrinking)",
+      "now           seed 43 for 1 s, seed 44 for 2 s (shrinking)",
       "",
       "struck  all  A  B  C  D  E  F",
       "crash     2  1  0  0  0  2  0",
@@ -247,7 +246,7 @@ describe("the running picture", () => {
       "never struck: torn",
     ]);
     expect(momentLine(moment)).toBe(
-      "2.0 s: 1 runs, 0 broken, 12.5 s of virtual time, 100 operations, 74.0 % ok, seed 43 for 1.1 s, seed 44 for 2.0 s (shrinking)",
+      "2 s: 1 runs, 0 broken, 13 s of virtual time, 100 operations, 74.0 % ok, seed 43 for 1 s, seed 44 for 2 s (shrinking)",
     );
   });
 
@@ -279,21 +278,7 @@ describe("the running picture", () => {
     const lines = momentLines(timed, WIDE, TALL);
     expect(lines[0]).toBe("hutch sim  seeds from 42 on, 2 processes");
     expect(lines[1]).toEndWith("25.0 %");
-    expect(lines.slice(2, 4)).toEqual([
-      "runs          1, 0 broken",
-      "real time     2.0 s of 8.0 s",
-    ]);
-  });
-
-  test("spans of time as people say them", () => {
-    expect([0, 59_900, 61_000, 3_599_000, 3_720_000, 360_000_000].map(spanText)).toEqual([
-      "0.0 s",
-      "59.9 s",
-      "1 min 01 s",
-      "59 min 59 s",
-      "1 h 02 min",
-      "100 h 00 min",
-    ]);
+    expect(lines.slice(2, 4)).toEqual(["runs          1, 0 broken", "real time     2 s of 8 s"]);
   });
 });
 
@@ -314,12 +299,12 @@ describe("the verdict", () => {
     expect(lines.slice(5, 13)).toEqual([
       "",
       "seeds         42",
-      "virtual time  12.5 s",
+      "virtual time  13 s",
       "operations    100: ok 74.0 %, failed 20.0 %, unknown 6.0 %",
       "versions      40 given out, 0 were on lost disks only",
       "recoveries    3 after kills, 2 after power losses",
       "events        9,000",
-      "real time     2.5 s",
+      "real time     3 s",
     ]);
     for (const name of Object.keys(INVARIANTS))
       expect(lines.some((line) => line.startsWith(`  ${name} `))).toBe(true);
@@ -411,7 +396,7 @@ describe("the verdict", () => {
 
   test("one run in a line, with its trace; alone as a story", () => {
     expect(reportLine(report("seed 42"))).toBe(
-      "seed 42: held, 100 operations, 74.0 % ok, 3 faults and changes, 12.5 s, trace a1b2",
+      "seed 42: held, 100 operations, 74.0 % ok, 3 faults and changes, 13 s, trace a1b2",
     );
     expect(reportLine(broken("seed 43"))).toStartWith("seed 43: BROKEN S1, 100 operations");
     const many = report("seed 42", { told: Array.from({ length: 50 }, (_, i) => `fault ${i}`) });

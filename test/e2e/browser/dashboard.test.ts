@@ -430,10 +430,10 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     await go("#/buckets");
     const row = (name: string) => page.getByRole("row", { name });
     expect(await row("sessions").innerText()).toMatch(
-      /last write wins.*n = 3.*TTL 90 min.*quota 1.0 GiB/s,
+      /last write wins.*n = 3.*TTL 90m.*quota 1.0 GiB/s,
     );
     expect(await row("locks").innerText()).toContain("strong");
-    expect(await row("pages").innerText()).toMatch(/cache.*64 MiB per node, lru/s);
+    expect(await row("pages").innerText()).toMatch(/cache.*64.0 MiB per node, lru/s);
     expect(await row("many").innerText()).toMatch(/ordinary\s+[\d,]+\s+[\d.]+ (B|KiB)/);
     await page.getByRole("link", { name: "many" }).click();
     await page.getByRole("button", { name: /^key-0000/ }).waitFor();
@@ -453,7 +453,7 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     expect(await rows.count()).toBe(50);
     await page.getByLabel("Sort by").selectOption("Size");
     await page.getByRole("button", { name: "Next" }).click();
-    await rows.first().getByText("949 KiB").waitFor();
+    await rows.first().getByText("949.0 KiB").waitFor();
     await page.getByLabel("Filter").fill("tenant-77");
     await page.getByText("11 of 1,000 buckets").waitFor();
     expect(await rows.count()).toBe(11);
@@ -652,7 +652,7 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     const { page: shown, troubles, close } = await watchedPage(browser, [cluster.url(0)]);
     const charts = shown.locator("figure", { hasText: /Memory on n1|Longest GC pause on n1/ });
     await shown.goto(`${cluster.url(0)}/ui`);
-    await charts.getByText(/without mapped files \d+ MiB/).waitFor();
+    await charts.getByText(/without mapped files [\d.]+ MiB/).waitFor();
     expect(await charts.count()).toBe(2);
     await shown.addInitScript(`{
       const { parse } = JSON;

@@ -38,7 +38,7 @@ test("a metric and status show the space that only a snapshot keeps", async () =
     for (const key of keys) await fetch(key, { method: "DELETE" });
     await fetch(`${node.url}/v1/admin/compact`, { method: "POST" });
     await until("the tables are dropped", keptMB, (megabytes) => megabytes === 30);
-    expect(await run("status")).toContain("29 MiB");
+    expect(await run("status")).toMatch(/ (28\.[5-9]|29\.[0-4]) MiB/);
     await run("snapshot", "rm", "old", "--yes");
     expect(await keptMB()).toBe(0);
   });

@@ -73,7 +73,7 @@ testUnless(tmpfs === undefined ? EXCUSES.mounts : undefined)(
     fillUp(filler);
     const refused = await untilRefused(node);
     expect(await problemCode(refused)).toBe("disk-full");
-    await expectToldWhy(node, /closed to writes: the disk has \d+MiB free, want \d+MiB/);
+    await expectToldWhy(node, /closed to writes: the disk has [\d.]+ \w+ free, want [\d.]+ MiB/);
     expect((await fetch(node.key("b", "refused"))).status).toBe(404);
     expect(await (await fetch(node.key("b", "kept"))).text()).toBe("1");
     rmSync(filler);

@@ -104,7 +104,7 @@ test("the findings name a node whose memory leaks, and its facts tell the other 
   expect(foundAfter(31)).toMatchObject([
     {
       nodes: ["n1"],
-      message: expect.stringContaining("n1 has gained 450 MiB in the last 60 minutes"),
+      message: expect.stringContaining("n1 has gained 450.0 MiB in the last 60 min"),
     },
   ]);
   const { memoryRise } = NODE_FACTS.parse(cluster.json(0, "/v1/admin/facts"));

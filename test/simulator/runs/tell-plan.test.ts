@@ -49,22 +49,22 @@ describe("tellPlan()", () => {
     expect(tellPlan(toldPlan()).join("\n")).toBe(
       `
 a write that a restart loses
-3 nodes in 2 racks, 2.5 s, at most 1 down at once
+3 nodes in 2 racks, 2500ms, at most 1 down at once
 buckets plain
 knobs fsync=os
 faults
-  at 10 ms                   partition 0 2 for 1.2 s
-  every 1 s from 20 ms       link for 500 ms lossChance 0.1 delayMs 5
-  at the 3rd log syncing     pause for 500 ms
+  at 10ms                    partition 0 2 for 1200ms
+  every 1s from 20ms         link for 500ms lossChance 0.1 delayMs 5
+  at the 3rd log syncing     pause for 500ms
   at the 12th exchange join  torn 0 after 1 call
 changes, one after the other
-  after 100 ms          join
-  1.5 s after it began  wipe
+  after 100ms            join
+  1500ms after it began  wipe
 client a
-  after 0 ms    put plain/k0 at 0 w=1 and again at 2 within 1 s
-  after 1.25 s  delete plain/k0 at 0 with context within 500 ms
+  after 0       put plain/k0 at 0 w=1 and again at 2 within 1s
+  after 1250ms  delete plain/k0 at 0 with context within 500ms
 client b with sessions
-  after 100 ms  get plain/k0 at 1 within 1 s
+  after 100ms  get plain/k0 at 1 within 1s
 `.trim(),
     );
   });

@@ -3,7 +3,7 @@
  * changes (`layout-operations.ts`), storage and maintenance. A single node reports only on itself.
  */
 import type { NodeTrouble } from "../../../base/node-trouble.ts";
-import { offsetText } from "../../../base/text/spellings.ts";
+import { formatOffsetMs } from "../../../base/text/spellings.ts";
 import type { SelfFacts } from "../../../administration/findings.ts";
 import type { ClockCheck } from "../../local/clocks/clock-check.ts";
 import { hex } from "../../../base/bytes.ts";
@@ -135,7 +135,7 @@ export class Admin {
     const checks = {
       storage: failure === undefined ? "ok" : failure.message,
       ...(phase === undefined ? {} : { cluster: phase === "serving" ? "ok" : phase }),
-      ...(isOutvoted && { clock: `${offsetText(offsetMs)} the majority` }),
+      ...(isOutvoted && { clock: `${formatOffsetMs(offsetMs)} the majority` }),
       lifecycle: this.report.isDraining ? "draining" : "ok",
     };
     const isReady = Object.values(checks).every((check) => check === "ok");

@@ -14,7 +14,7 @@
  * at the monotonic clock's pace.
  */
 import { HutchError } from "../../../base/errors.ts";
-import { offsetText } from "../../../base/text/spellings.ts";
+import { formatOffsetMs } from "../../../base/text/spellings.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Logger } from "../../../ports/logger.ts";
 import { MachineSleep } from "../../peers/pacing/machine-sleep.ts";
@@ -178,7 +178,7 @@ export class TrustedClock {
     if (!this.isOutvoted) return;
     throw new HutchError(
       "clock-skew",
-      `Cannot take the request: the clock of this node is ${offsetText(this.offsetMs)} the majority's; ` +
+      `Cannot take the request: the clock of this node is ${formatOffsetMs(this.offsetMs)} the majority's; ` +
         "use another node, and correct the clock",
     );
   }

@@ -17,6 +17,7 @@
  *   and adding a node is its remedy.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { formatBytes } from "../../../base/text/rounded.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../quorum/operation.ts";
 import type { Layout } from "../../../ring/layout.ts";
@@ -140,8 +141,8 @@ export function shortageText(shortage: Shortage): string {
   if (shortage.kind === "silent")
     return `Cannot move data to node "${shortage.name}": it is down, or cannot be called`;
   return (
-    `Cannot move about ${sizeText(shortage.bytes)} to node "${shortage.name}": its disk has room for ` +
-    `${sizeText(shortage.spareBytes)}, so it would refuse all writes`
+    `Cannot move about ${formatBytes(shortage.bytes)} to node "${shortage.name}": its disk has room for ` +
+    `${formatBytes(shortage.spareBytes)}, so it would refuse all writes`
   );
 }
 
@@ -286,10 +287,4 @@ function meanOf(bytes: BytesByNode, replicaCounts: Movement["replicaCounts"], la
 
 function add(sums: Map<NodeId, number>, id: NodeId, amount: number): void {
   sums.set(id, (sums.get(id) ?? 0) + amount);
-}
-
-function sizeText(bytes: number): string {
-  return bytes < 2 ** 30
-    ? `${(bytes / 2 ** 20).toFixed(1)} MiB`
-    : `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 }

@@ -76,9 +76,7 @@ test("transferSteps() shows the copying, and then the Merkle exchanges", () => {
       exchanges: { done: 0, total: 8, perSecond: 0 },
       limitBytesPerSecond: 5,
     };
-    return transferSteps({ handover, catchUps: [], uncounted: ["n2"] }, (size) => `${size} B`).map(
-      ({ text }) => text,
-    );
+    return transferSteps({ handover, catchUps: [], uncounted: ["n2"] }).map(({ text }) => text);
   };
   expect(textsAt(400)).toEqual([
     "copied 40 % of about 1000 B, 2 B/s, 5 min left",
