@@ -4,12 +4,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import manifest from "../package.json" with { type: "json" };
-import {
-  PLAIN,
-  WORKERD_FOLDER,
-  buildPlain,
-  isPlainCurrent,
-} from "../scripts/builds/build-plain.ts";
+import { PLAIN, buildPlain, isPlainCurrent } from "../scripts/builds/build-plain.ts";
 import { isUiCurrent } from "../scripts/builds/build-ui.ts";
 import { isWasmCurrent } from "../scripts/builds/build-wasm.ts";
 import { BUGS } from "./planted/bugs.ts";
@@ -232,11 +227,6 @@ describe("what is built and committed, for those who install from git", () => {
     fs.rmSync(folder, { recursive: true });
   });
 
-  test("has current copies of the two files that workerd embeds", () => {
-    const { "client.js": client, "workers.js": workers } = textsIn(PLAIN);
-    expect(textsIn(WORKERD_FOLDER)).toEqual({ "client.js": client, "workers.js": workers });
-  });
-
   test("leaves npm nothing to prepare, for which it would install all that is for development", () => {
     const names = Object.keys(manifest.scripts);
     const prepared = /^(pre|post)?(install|prepare|pack)$|^build$/;
@@ -256,7 +246,7 @@ describe("what is built and committed, for those who install from git", () => {
     const { stdout } = Bun.spawnSync(["git", "status", "--porcelain"], { cwd: root });
     const changed = stdout.toString().split("\n").filter(Boolean);
     const built = changed.filter((line) =>
-      /\.generated\.ts$|scripts\/(built-client|plain|bundled)\//.test(line),
+      /\.generated\.ts$|scripts\/(built-client|bundled)\//.test(line),
     );
     // In the middle of something there are other changed files as well.
     expect(built.length === changed.length ? built : []).toEqual([]);

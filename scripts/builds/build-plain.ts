@@ -13,7 +13,7 @@
  * the build fails.
  */
 
-import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
 import { isolatedDeclarationSync } from "oxc-transform";
@@ -21,12 +21,6 @@ import { BundleSources } from "./build-sources.ts";
 
 const source = join(import.meta.dir, "..", "..", "src");
 export const PLAIN = join(import.meta.dir, "..", "built-client");
-/**
- * Configurations of `workerd` embed these files of an installation by their released paths (docs/from-redis.md). They
- * are copies, because npm drops symbolic links and `workerd` loads no file that its configuration does not name.
- */
-export const WORKERD_FOLDER = join(import.meta.dir, "..", "plain");
-const WORKERD_FILES = ["client.js", "workers.js"];
 
 /** Names of the files, what each is made of, and for whom: what browsers, Workers, Deno, Node and Bun have in common, or Node. */
 const ENTRIES = {
@@ -103,9 +97,4 @@ function writeDeclarations(folder: string): Set<string> {
   return files;
 }
 
-if (import.meta.main) {
-  const inputs = await buildPlain(PLAIN);
-  mkdirSync(WORKERD_FOLDER, { recursive: true });
-  for (const name of WORKERD_FILES) copyFileSync(join(PLAIN, name), join(WORKERD_FOLDER, name));
-  sources.record(inputs);
-}
+if (import.meta.main) sources.record(await buildPlain(PLAIN));

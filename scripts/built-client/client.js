@@ -4537,15 +4537,8 @@ class Calls {
   async touch(bucket, key, ttl, options, read) {
     const request = touchRequest(bucket, key, ttl);
     const prefer = read === readRawEntry ? "return=representation" : undefined;
-    try {
-      const headers = { ...request.headers, Prefer: prefer };
-      return await this.key(bucket, key, { ...request, headers }, options, read);
-    } catch (cause) {
-      if (!(cause instanceof RequestError && cause.code === "no-such-route"))
-        throw cause;
-      const detail = `Cannot touch "${key}": the node is older than 0.4.0; upgrade it first`;
-      throw new RequestError("not-implemented", detail, { ...cause, cause });
-    }
+    const headers = { ...request.headers, Prefer: prefer };
+    return await this.key(bucket, key, { ...request, headers }, options, read);
   }
   read(bucket, key, options, maxStalenessMs, turn) {
     const { recent, transport } = this.#options;
@@ -5165,11 +5158,14 @@ class RingView {
   }
   async #readRing() {
     const ring = await this.#read("/v1/cluster/ring?compact=1");
-    const { nodes } = "nodes" in ring ? ring : await this.#read("/v1/cluster/nodes");
+    const { layoutVersion, q, n, nodes, replicas } = ring;
     const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
     this.#addresses = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
-    const { layoutVersion } = ring;
-    this.#ring = { layoutVersion, partitionBits: Math.log2(ring.q), replicasOf: lookupIn(ring) };
+    this.#ring = {
+      layoutVersion,
+      partitionBits: Math.log2(q),
+      replicasOf: (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at].id)
+    };
   }
   async #meet(id) {
     const url = this.#unprobed.get(id);
@@ -5189,12 +5185,6 @@ class RingView {
     else if (this.#addresses.get(id) === url)
       this.#addresses.delete(id);
   }
-}
-function lookupIn(ring) {
-  if ("partitions" in ring)
-    return (partition) => ring.partitions[partition]?.owners ?? NO_OWNERS;
-  const { n, nodes, replicas } = ring;
-  return (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at].id);
 }
 
 // src/client/transport/node-health.ts

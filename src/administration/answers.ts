@@ -23,7 +23,7 @@ import type { ScaleSummary } from "./scaling.ts";
 export type ListedBucket = BucketProperties & {
   readonly name: string;
   readonly problem?: string;
-  /** An older node and the complete list leave it out. */
+  /** The complete list leaves it out. */
   readonly size?: BucketSize;
 };
 

@@ -7,7 +7,6 @@ export const FINDING_CODES = [
   "node-lossy",
   "pair-broken",
   "node-not-checked",
-  "node-too-old",
   "name-shared",
   "foreign-seed",
   "former-cluster",
@@ -130,7 +129,7 @@ export interface FindingsReport {
   readonly farNodes?: readonly string[];
   /** Problems come first. The list is empty only if every node was checked. */
   readonly findings: readonly Finding[];
-  /** An earlier release omits them. */
+  /** A node of 0.10.0 omits them. */
   readonly notes?: readonly Note[];
   /** The nodes that were checked, by version; the most common version is first. */
   readonly versions: readonly { readonly version: string; readonly nodes: readonly string[] }[];
@@ -140,11 +139,11 @@ export interface FindingsReport {
 
 /**
  * The outcome of a survey for one other node. A `silent` node is not known to be down, but its response did not arrive
- * in time. A `too-old` node does not know the request.
+ * in time.
  */
 export type SurveyedNode = { readonly id: string; readonly name: string } & (
   | { readonly outcome: "responded"; readonly body: Uint8Array }
-  | { readonly outcome: "down" | "silent" | "too-old" }
+  | { readonly outcome: "down" | "silent" }
 );
 
 /** A node that is heard by gossip, while no link can be opened to its advertised address. */

@@ -81,7 +81,7 @@ export interface LinkSummary {
 
 /** All members but the first are absent for a healthy node. */
 export interface NodeStrain {
-  /** The disk space that compaction can free, as an estimate. Absent for a silent node, or one before 0.8.0. */
+  /** The disk space that compaction can free, as an estimate. Absent for a silent node. */
   readonly deadBytes?: number;
   /** The node stands aside: other replicas coordinate its writes and lead its strong keys. */
   readonly slow?: true;
@@ -298,7 +298,7 @@ export interface TransferSummary {
     readonly limitBytesPerSecond: number;
   };
   readonly catchUps: readonly (Estimate & { readonly node: string })[];
-  /** The running nodes whose progress is missing, because they did not respond or run an earlier release. */
+  /** The running nodes whose progress is missing, because they did not respond. */
   readonly uncounted: readonly string[];
 }
 
@@ -426,7 +426,7 @@ export interface SnapshotFiles {
 export interface BucketSize {
   readonly keys: number;
   readonly bytes: number;
-  /** The time since the oldest of its counts began. Absent without a count, or with one of a release before 0.8.0. */
+  /** The time since the oldest of its counts began. Absent without a count. */
   readonly ageMs?: number;
   /** One of the `uncounted` nodes has responded, but has not finished a count yet. A failed count is finished. */
   readonly counting?: true;

@@ -48,7 +48,7 @@ export interface RestoreAnswer {
   readonly outcomes?: readonly (RestoreOutcome | null)[];
   /** With `details=1`: the Unix time from which on every delete still has its tombstone. */
   readonly deletesKnownFromMs?: number;
-  /** With `details=1`, since 0.6.0: whether the bucket would get the properties of this backup. */
+  /** With `details=1`: whether the bucket would get the properties of this backup. */
   readonly takesProperties?: boolean;
   /** The lines that were not restored because of an error. */
   readonly errors: readonly {

@@ -17,7 +17,7 @@ export interface ReplicaHealth {
   readonly votes: boolean;
   /** It runs with `fsync=os`, so waiting does not give it a vote. */
   readonly neverVotes?: boolean | undefined;
-  /** The other replicas that it cannot call. An earlier release does not report them. */
+  /** The other replicas that it cannot call. */
   readonly unreached?: readonly string[] | undefined;
 }
 
@@ -45,7 +45,7 @@ export interface LimitChange {
   readonly applied: readonly string[];
   readonly unconfirmed: readonly {
     readonly node: string;
-    readonly reason: "down" | "silent" | "too-old";
+    readonly reason: "down" | "silent";
   }[];
 }
 

@@ -145,10 +145,9 @@ function ruleOf(route: Route, audit: Audit): HandlerRule {
 }
 
 function plainRule(route: Route): HandlerRule {
-  const { method, path, query, headers, data, handle } = route;
-  const isStrict = (name: string): boolean => data?.forgives?.includes(name) !== true;
-  const names = Object.keys({ ...query?.shape, ...route.parameters?.shape }).filter(isStrict);
-  const twins = headers === undefined ? [] : twinsOf(headers).filter(([, name]) => isStrict(name));
+  const { method, path, query, headers, handle } = route;
+  const names = Object.keys({ ...query?.shape, ...route.parameters?.shape });
+  const twins = headers === undefined ? [] : twinsOf(headers);
   const options = new OptionRule(route, KNOWN_PARAMETERS);
   return {
     ...accessRuleOf(route),

@@ -155,7 +155,7 @@ const keyRoutes: readonly Route[] = [
     path: "/v1/kv/{bucket}",
     summary: "Write a value under a generated key",
     ...WRITE,
-    data: { ...KEY_WRITE, forgives: ["prefix"] },
+    data: KEY_WRITE,
     parameters: z.object({
       prefix: z.string().optional().describe("the text that the key begins with"),
     }),
@@ -164,8 +164,6 @@ const keyRoutes: readonly Route[] = [
     handle: postKey,
   },
 ];
-
-const EXPIRY_PARAMETERS = ["ttl", "expires-at"];
 
 const manyKeysRoutes: readonly Route[] = [
   {
@@ -187,7 +185,7 @@ const manyKeysRoutes: readonly Route[] = [
     cost: { kind: "batch", mayBeHeavy: true },
     checksScopes: true,
     summary: "Run a batch of independent operations, not atomically",
-    data: { target: "named", writes: "sometimes", forgives: EXPIRY_PARAMETERS },
+    data: { target: "named", writes: "sometimes" },
     headers: BATCH_HEADERS,
     body: jsonBody("the operations", BATCH_BODY),
     answers: { 200: "a result per operation, in their order" },
@@ -213,7 +211,7 @@ const manyKeysRoutes: readonly Route[] = [
     role: "write",
     cost: { kind: "batch", mayBeHeavy: true, inFlightMs: 4 },
     summary: "Import records, or merge exported ones",
-    data: { target: "range", writes: "always", forgives: EXPIRY_PARAMETERS },
+    data: { target: "range", writes: "always" },
     headers: IMPORT_HEADERS,
     query: IMPORT_QUERY,
     body: {

@@ -13,8 +13,8 @@
  * - The key counts only if the last digits confirm it. A rounded cursor may be printed in full.
  * - A `key` below 2^53, which has up to six bytes, is the whole cursor. It fits a double, and the
  *   integers of a shell.
- * - Up to 0.8.0, every cursor was `key` alone. The 0 is added where the whole would have that form,
- *   so that no version takes one form for the other.
+ * - Nodes up to 0.11.0 take any integer that has the form of a `key` for one. The 0 is added where the whole would
+ *   have that form.
  */
 import { equalBytes } from "../base/bytes.ts";
 import { bytesOfText } from "./byte-text.ts";
@@ -52,15 +52,16 @@ export class KeyCursors implements ScanCursors {
   async resume(cursor: string, request: PageRequest): Promise<Position | undefined> {
     if (cursor === "0") return this.#numbers.resume(cursor, request);
     if (OVERFLOWED.test(cursor)) throw refusal("it is too long for a number");
-    const oldKey = INTEGER.test(cursor) ? keyOfInteger(cursor) : undefined;
-    if (!NUMBERED.test(cursor)) return oldKey && { after: oldKey, page: undefined };
-    const exactKey = oldKey === undefined ? checkedKeyOf(cursor) : undefined;
+    const isShort = INTEGER.test(cursor) && Number.isSafeInteger(Number(cursor));
+    const shortKey = isShort ? keyOfInteger(cursor) : undefined;
+    if (!NUMBERED.test(cursor)) return shortKey && { after: shortKey, page: undefined };
+    const exactKey = checkedKeyOf(cursor);
     const number = cursor.replace(".", "").slice(0, NUMBER_DIGITS);
     const found = await this.#numbers.resume(number, request, exactKey !== undefined);
     if (found !== undefined && (exactKey === undefined || equalBytes(found.after, exactKey)))
       return { after: found.after, page: found.page && withKey(found.page) };
-    // The old form comes last, because a cursor of the Redis port may have it by chance.
-    const after = exactKey ?? oldKey;
+    // The short form comes last, because a cursor of the Redis port may have it by chance.
+    const after = exactKey ?? shortKey;
     if (after !== undefined) return { after, page: undefined };
     throw refusal("it has lost digits, and its node is down or has forgotten the scan");
   }
@@ -75,7 +76,7 @@ function withKey(page: ScanPage): ScanPage {
   const key = BigInt(`0x1${bytesOfText(page.names.at(-1)!.key).toHex()}`); // only the last page is empty
   if (key <= Number.MAX_SAFE_INTEGER) return { names: page.names, cursor: String(key) };
   const plain = withCheck(`${page.cursor}5${key}`);
-  // The old form has 8n + 1 bits, and a further digit adds three or four.
+  // A `key` has 8n + 1 bits, and a further digit adds three or four.
   const cursor = keyOfInteger(plain) === undefined ? plain : withCheck(`${page.cursor}50${key}`);
   return { names: page.names, cursor };
 }

@@ -180,13 +180,6 @@ test("a restore resumes from the bookmark of 0.4.0, and removes it", async () =>
   expect(existsSync(file)).toBe(false);
 });
 
-test("a drain names all its nodes before it asks about the first", async () => {
-  const asked = await store.run("maintain", "drain", "--node", "n1", "--node", "n2");
-  expect(expectExit(asked, 64).stderr).toStartWith(
-    "every --node counts, not only the last: n1, n2",
-  );
-});
-
 test("the last --skip-columns and the last --machines count, with a warning", async () => {
   const file = site.path("rows.csv");
   await Bun.write(file, "key,value,ttl,note\na,1,3600,x\n");

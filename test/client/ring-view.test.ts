@@ -47,17 +47,20 @@ class FakeCluster {
       });
     const { layoutVersion } = this;
     if (pathname === "/v1/cluster") return answer({ id: OWN.repeat(4), layoutVersion, q: 16 });
-    if (pathname === "/v1/cluster/nodes") return answer({ nodes: [1, 2, 3].map(nodeOf) });
     if (pathname === "/v1/cluster/ring")
-      return answer({ layoutVersion, q: 16, partitions: this.#ring() });
+      return answer({
+        layoutVersion,
+        q: 16,
+        n: 2,
+        nodes: [1, 2, 3].map(nodeOf),
+        replicas: this.#replicas(),
+      });
     return answer("v");
   }
 
-  #ring() {
-    return Array.from({ length: 16 }, (_, partition) => ({
-      partition,
-      owners: [this.#owner(partition), this.#owner(partition + 1)],
-    }));
+  #replicas(): number[] {
+    const partitions = Array.from({ length: 16 }, (_, partition) => [partition, partition + 1]);
+    return partitions.flat().map((at) => (at + this.shift) % 3);
   }
 
   #owner(partition: number): string {
@@ -124,7 +127,7 @@ describe("routing to owners", () => {
     const bucket = clientOf(cluster);
     await bucket.get("k");
     await Bun.sleep(1);
-    expect(cluster.hosts("/v1/cluster")).toEqual(["n1:7001", "n1:7001", "n1:7001"]);
+    expect(cluster.hosts("/v1/cluster")).toEqual(["n1:7001", "n1:7001"]);
     cluster.world.sent.length = 0;
     for (const key of keys) await bucket.put(key, "v");
     expect(cluster.hosts()).toEqual(keys.map((key) => cluster.ownersOf(key)[0]!));

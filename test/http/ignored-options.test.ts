@@ -191,10 +191,9 @@ describe("an option with one obvious meaning", () => {
     }
   });
 
-  test("a TTL that is invalid or misspelt refuses no batch", async () => {
+  test("a TTL that is invalid refuses no batch", async () => {
     const put = batchOf("lenient", { op: "put", key: "a", value: "1" });
     expect(await told("POST /v1/batch", put, { "X-TTL": "0" })).toBe("200 x-ttl");
-    expect(await told("POST /v1/batch?TTL=60", put)).toBe("200 ?TTL");
     expect(await livesOf("lenient")).toEqual({ a: null });
     expect(await told("POST /v1/batch?ttl=1h", put)).toBe("200");
     expect(await livesOf("lenient")).toEqual({ a: 1 });
@@ -250,7 +249,7 @@ describe("an option with one obvious meaning", () => {
     }
   });
 
-  test("a watch resumes after `?last-event-id`, and names one that is invalid", async () => {
+  test("a watch resumes after `?last-event-id`, and refuses one that is invalid", async () => {
     await send("PUT /v1/kv/watched/missed", "1");
     const backlogOf = async (query: string) => {
       const { body, headers } = await send(`GET /v1/watch/watched?${query}`);
@@ -259,7 +258,7 @@ describe("an option with one obvious meaning", () => {
       return [text.includes("missed"), headers.get("X-Ignored")];
     };
     expect(await backlogOf(`last-event-id=${Date.now() - 60_000}`)).toEqual([true, null]);
-    expect(await backlogOf("last-event-id=banana&since=0")).toEqual([true, "?last-event-id"]);
+    expect((await send("GET /v1/watch/watched?last-event-id=banana&since=0")).status).toBe(400);
   });
 });
 

@@ -4,13 +4,13 @@ import { twinsOf } from "../../src/http/request/header-schema.ts";
 import { ROUTES } from "../../src/http/routes.ts";
 import { fixture, problemOf } from "./fixture.ts";
 
-const KNOWING = ROUTES.map(({ method, path, query, parameters, headers, data }) => ({
+const KNOWING = ROUTES.map(({ method, path, query, parameters, headers }) => ({
   line: `${method} ${path.replaceAll(/\{\w+\}/g, "demo")}`,
   names: [
     ...Object.keys(query?.shape ?? {}),
     ...Object.keys(parameters?.shape ?? {}),
     ...(headers === undefined ? [] : twinsOf(headers).map(([, name]) => name)),
-  ].filter((name) => !data?.forgives?.includes(name)),
+  ],
 })).filter(({ names }) => names.length > 0);
 
 describe("a parameter that is nearly known", () => {
@@ -47,6 +47,9 @@ describe("a parameter that is nearly known", () => {
     ["GET /v1/kv/demo?prefx=a", "prefix"],
     ["GET /v1/kv/demo?limti=1", "limit"],
     ["POST /v1/import/demo?moda=write", "mode"],
+    ["POST /v1/kv/demo?prefx=a", "prefix"],
+    ["POST /v1/import/demo?tll=60", "ttl"],
+    ["POST /v1/batch?tll=60", "ttl"],
     ["POST /v1/batch?consistancy=ALL", "consistency"],
   ])("%s: %s", async (line, meant) => {
     const f = fixture();

@@ -107,7 +107,7 @@ test("a cursor that overflows a double, or keeps only 14 digits, is refused with
   await expect(server.scan(Number(cursor).toPrecision(14))).rejects.toThrow("invalid cursor");
 });
 
-test("an exact cursor is an integer that survives a restart, and that 0.8.0 refuses", async () => {
+test("an exact cursor is an integer that survives a restart, and that 0.11.0 does not take for a key", async () => {
   for (const length of [...LENGTHS, 1023]) {
     const { server, cursor, rest } = await pausedAt(length);
     expect(cursor).toMatch(/^[1-9]\d*$/);
@@ -119,7 +119,7 @@ test("an exact cursor is an integer that survives a restart, and that 0.8.0 refu
   }
 });
 
-test("behind a key of up to six bytes, the cursor is that of 0.8.0, which no rounding changes", async () => {
+test("behind a key of up to six bytes, the cursor is that key, which no rounding changes", async () => {
   for (const length of SHORT_LENGTHS) {
     const { server, cursor, key, rest } = await pausedAt(length);
     expect(cursor).toBe(String(BigInt(`0x1${bytesOfText(key).toHex()}`)));
@@ -136,16 +136,11 @@ test("a scan with short cursors reads no names ahead, and one of mixed keys is w
   expect((await server.pagesFrom("0")).flat()).toEqual(server.buckets.app);
 });
 
-test("a cursor of 0.9.0 behind a short key stays valid", async () => {
-  expect(
-    await new Server(keysOf(3, "k:")).scan("4194304010485765399372637450288524001935"),
-  ).toEqual(["0", ["k:0001", "k:0002"]]);
-});
-
-test("a cursor of 0.8.0 stays valid", async () => {
+test("a long key alone is no cursor", async () => {
   for (const length of [...LENGTHS, 1023]) {
-    const { server, key, rest } = await pausedAt(length);
-    expect(await server.scan(String(BigInt(`0x1${bytesOfText(key).toHex()}`)))).toEqual(rest);
+    const { server, key } = await pausedAt(length);
+    const cursor = String(BigInt(`0x1${bytesOfText(key).toHex()}`));
+    await expect(server.scan(cursor)).rejects.toThrow("invalid cursor");
   }
 });
 

@@ -1,4 +1,4 @@
-/** The client of each release with a current node, and the current client with the node of each release. */
+/** The client of each release with a current node, and the current client with the nodes since 0.10.0. */
 import { expect } from "bun:test";
 import { basename, join } from "node:path";
 import { HutchClient } from "../../src/client/index.ts";
@@ -8,7 +8,20 @@ import { RELEASES } from "./releases.ts";
 import { ignoredOptions } from "../support/ignored-options.ts";
 import { testUnless } from "../harness/skips.ts";
 
-const BEFORE_TOUCHES = ["97ae4f1", "1f0a7ed", "27fe801", "f7d7dc4", "63d81f5"];
+/** The current client does not support the nodes of these releases. */
+const BEFORE_0_10_0 = [
+  "97ae4f1",
+  "1f0a7ed",
+  "27fe801",
+  "f7d7dc4",
+  "63d81f5",
+  "7176083",
+  "94cccec",
+  "9848517",
+  "a822f37",
+  "b83a838",
+  "b97b9b1",
+];
 
 const times = (count: number, call: (index: number) => Promise<unknown>) =>
   Promise.all(Array.from({ length: count }, (_, index) => call(index)));
@@ -47,7 +60,7 @@ async function useOptions(client: HutchClient): Promise<void> {
 
 for (const release of RELEASES.map((path) => basename(path)))
   testUnless(lackingHistory(release))(
-    `the client and the node of ${release} each work with the current one`,
+    `the client of ${release} works with the current node, and since 0.10.0 the reverse`,
     () =>
       withDirectory(async (directory) => {
         const checkout = await checkOut(release, join(directory, "released"));
@@ -59,6 +72,7 @@ for (const release of RELEASES.map((path) => basename(path)))
           expect(await ignoredOptions(current)).toEqual([]);
         });
 
+        if (BEFORE_0_10_0.includes(release)) return;
         const node = await NodeProcess.start(join(directory, "n1"), { checkout });
         try {
           const client = new HutchClient({ urls: [node.url] });
@@ -66,9 +80,7 @@ for (const release of RELEASES.map((path) => basename(path)))
           const bucket = client.bucket("released");
           await times(20, (value) => bucket.put("ordered", value));
           expect(await bucket.getOrSet("ordered", () => -1)).toBe(19);
-          expect(await bucket.touch("1", { ttl: 900 }).catch((error) => error.code)).toBe(
-            BEFORE_TOUCHES.includes(release) ? "not-implemented" : true,
-          );
+          expect(await bucket.touch("1", { ttl: 900 })).toBe(true);
         } finally {
           await node.end("SIGKILL");
         }

@@ -67,8 +67,6 @@ interface Position {
 }
 
 export interface OutcomeSink {
-  /** It wants the outcome of every key. */
-  readonly isWhole: boolean;
   add(address: string, outcome: RestoreOutcome): void;
   drained(): Promise<unknown>;
 }
@@ -114,10 +112,10 @@ export class BucketRestore implements Sink<RestoreLine> {
   }
 
   async run(): Promise<BucketResult> {
-    const { mode, isDryRun, ranges, changedSinceMs, preview } = this.#run;
+    const { isDryRun, ranges, changedSinceMs } = this.#run;
     const isTimed = changedSinceMs !== undefined;
     const { counts } = this.#report;
-    if (isTimed || mode === "exact" || preview?.isWhole) await this.#expectHistory();
+    if (isTimed) await this.#expectHistory(changedSinceMs);
     try {
       await new Pipeline(this.#nodes, this).run(this.#lines());
     } catch (error) {
@@ -129,13 +127,12 @@ export class BucketRestore implements Sink<RestoreLine> {
     for (const bookmark of this.#bookmarks) bookmark.remove();
     const { failed } = this.#report;
     // Tombstones may have been collected during a long scan.
-    if (isTimed) await this.#expectHistory();
+    if (isTimed) await this.#expectHistory(changedSinceMs);
     else if (!isDryRun && hasAllKeys(ranges) && failed === 0) await this.#route.complete();
     return { counts, failed, ...(isTimed && { byTime: this.#byTime }) };
   }
 
-  async #expectHistory(): Promise<void> {
-    const { changedSinceMs = Infinity } = this.#run;
+  async #expectHistory(changedSinceMs: number): Promise<void> {
     const knownMs = await this.#route.deletesKnownFromMs();
     if (changedSinceMs >= knownMs) return;
     throw new HutchError(

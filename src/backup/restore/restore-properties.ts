@@ -10,7 +10,7 @@ import { observer } from "../observer/observer.ts";
 import { isUsed } from "../transfer/export-lines.ts";
 import { withRetries } from "../transfer/with-retries.ts";
 import type { NamedBucket } from "../format/manifest.ts";
-import { explainOlderNode, takesProperties } from "./restore-route.ts";
+import { takesProperties } from "./restore-route.ts";
 
 /** Returns the properties that `target` has now. Rejects with `bucket-not-empty` if it is of another kind. */
 export async function restoreProperties(
@@ -130,4 +130,14 @@ function otherKind(target: string, here: BucketProperties, saved: BucketProperti
 
 function kindOf({ strong, cache }: BucketProperties): string {
   return cache ? "a cache" : strong ? "strong" : "an ordinary bucket";
+}
+
+/** A node of 0.11.0 refuses `kindChosen` of a later backup. */
+function explainOlderNode(cause: unknown): never {
+  if (!(cause instanceof HutchError && cause.message.includes('"kindChosen"'))) throw cause;
+  throw new HutchError(
+    "not-implemented",
+    "Cannot restore: the node runs an older version; upgrade it, or use the hutch of its version",
+    { cause },
+  );
 }

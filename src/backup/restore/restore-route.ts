@@ -9,7 +9,6 @@ import type { OutgoingBody, Query, WireRequest } from "../../client/wire/wire.ts
 import { withRetries } from "../transfer/with-retries.ts";
 import type { Coordinators } from "../transfer/coordinators.ts";
 import { writtenCount } from "../transfer/report.ts";
-import { olderNode } from "../save/bucket-writer.ts";
 import type { SavedKey } from "../format/saved-keys.ts";
 
 const DRY_RUN = { "dry-run": "true", details: "true" };
@@ -48,14 +47,10 @@ export class RestoreRoute {
     await withRetries(() => this.#post("", { last: "true" }), "trying again");
   }
 
-  /** The time from which on every delete still has its tombstone. Rejects if the node is too old for a rollback. */
+  /** The time from which on every delete still has its tombstone. */
   async deletesKnownFromMs(): Promise<number> {
     const answer = await withRetries(() => this.#post("", { ...DRY_RUN, mode: "merge" }));
-    if (answer.deletesKnownFromMs !== undefined) return answer.deletesKnownFromMs;
-    throw new HutchError(
-      "not-implemented",
-      "Cannot use --exact, --changed-since or --list: the node runs an older version; upgrade it",
-    );
+    return answer.deletesKnownFromMs!; // `details` asks for it
   }
 
   /** A dry run comes first: it spares the upload of values that the cluster has or would not take. */
@@ -101,14 +96,14 @@ export class RestoreRoute {
   }
 }
 
-/** Whether the bucket would get the properties of a backup of that time. A node before 0.6.0 does not say. */
+/** Whether the bucket would get the properties of a backup of that time. */
 export async function takesProperties(
   client: Client,
   bucket: string,
   savedMs: number,
-): Promise<boolean | undefined> {
+): Promise<boolean> {
   const query = { from: savedMs, until: savedMs, ...DRY_RUN };
-  return (await withRetries(() => post(client, bucket, query, ""))).takesProperties;
+  return (await withRetries(() => post(client, bucket, query, ""))).takesProperties!; // `details` asks for it
 }
 
 async function post(
@@ -126,15 +121,7 @@ async function post(
     body,
   };
   // The OpenAPI document guarantees these members.
-  return (await client.exchange(request, readJson).catch(explainOlderNode)) as RestoreAnswer;
-}
-
-export function explainOlderNode(error: unknown): never {
-  // A node of 0.11.0 refuses that property of a later backup.
-  const isOlder =
-    error instanceof HutchError &&
-    (error.code === "no-such-route" || error.message.includes('"kindChosen"'));
-  throw isOlder ? olderNode("restore", error) : error;
+  return (await client.exchange(request, readJson)) as RestoreAnswer;
 }
 
 /** Reads a chunk only when the connection has taken the last one. */

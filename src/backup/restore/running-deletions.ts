@@ -81,9 +81,8 @@ function overlaps({ prefix = "", prefixB64 }: Job, ranges: readonly KeyRange[]):
 }
 
 function warnOfSilence(node: string | undefined, error: unknown): undefined {
-  // Such a node is too old for deletions by prefix, or keeps no data.
-  if (error instanceof HutchError && ["no-such-route", "not-implemented"].includes(error.code))
-    return;
+  // Such a node keeps no data.
+  if (error instanceof HutchError && error.code === "not-implemented") return;
   observer.warn(
     visible(
       `a running deletion on ${node ?? "the node"} would go unnoticed: ${failureText(error)}`,

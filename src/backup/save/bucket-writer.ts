@@ -115,15 +115,6 @@ export function isOfCluster(error: unknown): boolean {
 
 /** The tombstone was collected meanwhile, or only a minority has the new key, which a later point then gets. */
 function undefinedIfAbsent(error: unknown): undefined {
-  if (!(error instanceof HutchError)) throw error;
-  if (error.code === "key-not-found") return undefined;
-  throw error.code === "no-such-route" ? olderNode("save large values", error) : error;
-}
-
-export function olderNode(action: string, cause: unknown): HutchError {
-  return new HutchError(
-    "not-implemented",
-    `Cannot ${action}: the node runs an older version; upgrade it, or use the hutch of its version`,
-    { cause },
-  );
+  if (error instanceof HutchError && error.code === "key-not-found") return undefined;
+  throw error;
 }

@@ -113,9 +113,7 @@ export class PointSaver {
   #begin(previous: string): Promise<SavedMarker> {
     return withRetries(async () => {
       const takenMs = this.#source.nowMs();
-      const answer = await this.#source.client
-        .post("/v1/backup", { previous })
-        .catch(explainOlderNode);
+      const answer = await this.#source.client.post("/v1/backup", { previous });
       const { marker, lifetimeMs } = answer as PointMarker; // by the node's contract
       return { marker, lifetimeMs, takenMs };
     }, "trying again");
@@ -153,13 +151,4 @@ export class PointSaver {
     changes.marker = saver.marker;
     changes.writtenByMs = Math.max(changes.writtenByMs, writer.writtenByMs);
   }
-}
-
-function explainOlderNode(cause: unknown): never {
-  if (!(cause instanceof HutchError) || cause.code !== "no-such-route") throw cause;
-  throw new HutchError(
-    "not-implemented",
-    "Cannot save recovery points yet: the node runs an older version; upgrade all nodes, or save a plain backup",
-    { cause },
-  );
 }

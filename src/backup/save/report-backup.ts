@@ -79,9 +79,7 @@ function interleave<Item>(items: readonly Item[], groupOf: (item: Item) => strin
 }
 
 function reasonOf(error: unknown): string {
-  const code = error instanceof HutchError ? error.code : undefined;
-  if (code === "no-such-route" || code === "not-implemented")
-    return "a node runs an older version of hutch, which does not record backups";
-  if (code === "forbidden") return "recording a backup needs a token with the role admin";
+  if (error instanceof HutchError && error.code === "forbidden")
+    return "recording a backup needs a token with the role admin";
   return messageOf(error);
 }

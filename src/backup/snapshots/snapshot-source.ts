@@ -64,10 +64,8 @@ export class SnapshotSource {
       return await withRetries(request, "trying again");
     } catch (cause) {
       if (!(cause instanceof HutchError)) throw cause;
-      const isOld = cause.code === "no-such-route" || cause.code === "not-implemented";
-      const reason = isOld ? "its version cannot upload snapshots; upgrade it" : cause.message;
-      const message = `Cannot read the snapshot of ${this.node}: ${reason}`;
-      throw new HutchError(isOld ? "not-implemented" : cause.code, message, { cause });
+      const message = `Cannot read the snapshot of ${this.node}: ${cause.message}`;
+      throw new HutchError(cause.code, message, { cause });
     }
   }
 }

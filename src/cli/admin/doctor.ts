@@ -1,4 +1,5 @@
 /** `hutch doctor`: what is wrong with a cluster and what to do, and with `--out` a report for a bug report. */
+import { ask } from "../../administration/answers.ts";
 import type { Finding, FindingsReport } from "../../administration/findings.ts";
 import { Client } from "../../client/client.ts";
 import { ANSWER_TIMEOUT_MS, urlsFrom } from "../console/connect.ts";
@@ -11,7 +12,7 @@ import { counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 import { findingBeforeUpgrade } from "../console/unchosen-buckets.ts";
 import { writeReport } from "./doctor-report.ts";
-import { askFindings, doctorLines } from "./finding-lines.ts";
+import { doctorLines } from "./finding-lines.ts";
 
 export async function doctor(options: Options): Promise<void> {
   const report = await reportOf(options);
@@ -33,9 +34,9 @@ async function reportOf(options: Options): Promise<FindingsReport> {
   const send = sendAs(options, ANSWER_TIMEOUT_MS);
   const client = new Client({ urls: urlsFrom(options), send, checksAddresses: false });
   const clusters = await clustersAmong(urlsFrom(options), options);
-  if (clusters === "") return withUpgradeFinding(client, await askFindings(client));
+  if (clusters === "") return withUpgradeFinding(client, await ask(client, "/v1/cluster/findings"));
   const finding = addressesDiffer(clusters);
-  const report = await askFindings(client).catch((thrown: unknown) => {
+  const report = await ask(client, "/v1/cluster/findings").catch((thrown: unknown) => {
     // The token may be that of the other cluster.
     note(`hutch: ${visible(finding.message)}`);
     throw thrown;

@@ -1,8 +1,5 @@
 /** Findings as text, for `hutch doctor` and `hutch status`. */
-import { HutchError } from "../../base/errors.ts";
-import type { Client } from "../../client/client.ts";
 import type { Finding, FindingsReport, Note } from "../../administration/findings.ts";
-import { ask } from "../../administration/answers.ts";
 import { counted } from "../console/table.ts";
 import { styled, visible } from "../console/terminal.ts";
 
@@ -11,24 +8,6 @@ const SEVERITY_STYLES = { problem: "red", warning: "yellow", note: "dim" } as co
 const STATUS_INDENT = 12;
 const DOCTOR_INDENT = 9;
 const TEXT_WIDTH_MAX = 100;
-
-/** A node of an earlier release has no such route, which is a finding itself. */
-export async function askFindings(client: Client): Promise<FindingsReport> {
-  try {
-    return await ask(client, "/v1/cluster/findings");
-  } catch (thrown) {
-    if (!(thrown instanceof HutchError) || thrown.code !== "no-such-route") throw thrown;
-    const name = await client.nodeName();
-    const finding: Finding = {
-      code: "node-too-old",
-      severity: "warning",
-      nodes: [name],
-      message: `No node was checked, because ${name} runs an earlier release without this report.`,
-      remedy: "Finish the rolling upgrade, or give --url the address of an upgraded node.",
-    };
-    return { findings: [finding], versions: [] };
-  }
-}
 
 /** The lines for the head of `hutch status`. */
 export function briefFindingLines({ findings, versions }: FindingsReport, width: number): string[] {

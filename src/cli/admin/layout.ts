@@ -66,7 +66,7 @@ async function weighAll(client: Client, options: Options): Promise<readonly Chan
   if (silent !== undefined)
     throw new HutchError(
       "unavailable",
-      `Cannot weigh the nodes: ${silent.id} does not report its capacity; start it, or upgrade it to this version`,
+      `Cannot weigh the nodes: ${silent.id} does not report its capacity; start it, and try again`,
     );
   return changedWeights(nodes, wanted);
 }

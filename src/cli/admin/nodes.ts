@@ -15,7 +15,7 @@ import { type Cell, type Column, countText, tableLines, bar, shareBar } from "..
 import { type Style, styled, visible } from "../console/terminal.ts";
 import { showView } from "../console/view.ts";
 import type { Options } from "../console/option-values.ts";
-import { askFindings, briefFindingLines } from "./finding-lines.ts";
+import { briefFindingLines } from "./finding-lines.ts";
 import { nodeTableLines, rangeText, statesText, troubleOf, withAll } from "./node-rows.ts";
 import { type WithTransfer, askTransfer, transferLines } from "./transfer.ts";
 
@@ -101,7 +101,7 @@ async function askStatus(client: Client): Promise<StatusAnswer> {
   }));
   const [listed, found, moving] = await Promise.all([
     ask(client, "/v1/cluster/nodes"),
-    askFindings(client).catch(uncheckedReport),
+    ask(client, "/v1/cluster/findings").catch(uncheckedReport),
     askTransfer(client),
   ]);
   return { ...seen, ...listed, ...found, ...moving };

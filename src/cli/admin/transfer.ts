@@ -19,7 +19,7 @@ import { counted } from "../console/table.ts";
 import { visible } from "../console/terminal.ts";
 
 export interface WithTransfer {
-  /** Absent if all replicas are complete and nothing moves, or if the node runs an earlier release. */
+  /** Absent if all replicas are complete and nothing moves. */
   readonly transfer?: TransferSummary;
   /** The reason why the progress is unknown. The rest of a view is worth showing without it. */
   readonly transferError?: string;
@@ -31,7 +31,7 @@ export async function askTransfer(client: Client): Promise<WithTransfer> {
     return transfer.handover !== undefined || transfer.incompletePartitions > 0 ? { transfer } : {};
   } catch (thrown) {
     if (!(thrown instanceof HutchError)) throw thrown;
-    return thrown.code === "no-such-route" ? {} : { transferError: thrown.message };
+    return { transferError: thrown.message };
   }
 }
 
@@ -44,7 +44,7 @@ export function transferLines(answer: WithTransfer, labelPlaces: number): string
   );
 }
 
-const REASONS = { down: "down", silent: "no response", "too-old": "earlier release" } as const;
+const REASONS = { down: "down", silent: "no response" } as const;
 
 /** Throws `unavailable` unless all nodes have confirmed the limit. */
 export async function limitTransfers(size: string, options: Options): Promise<void> {
@@ -54,7 +54,10 @@ export async function limitTransfers(size: string, options: Options): Promise<vo
       "usage",
       `Cannot limit transfers to "${size}": want a size from 1MiB to 1TiB, or 0 for no limit`,
     );
-  const change = await sendLimit(connect(options, ANSWER_TIMEOUT_MS), bytes);
+  const client = connect(options, ANSWER_TIMEOUT_MS);
+  const body = { bytesPerSecond: bytes };
+  // The OpenAPI document defines the response.
+  const change = (await client.post("/v1/cluster/transfer/limit", body)) as LimitChange;
   const limit = bytes === 0 ? "have no limit" : `are limited to ${formatBytes(bytes)}/s`;
   printAnswer(change, options, ({ applied }) => [
     `transfers ${limit} on ${counted(applied.length, "node")}`,
@@ -66,20 +69,6 @@ export async function limitTransfers(size: string, options: Options): Promise<vo
   );
   throw new HutchError(
     "unavailable",
-    `Cannot set the limit on ${names}: start or upgrade each such node, and repeat the command`,
+    `Cannot set the limit on ${names}: wait until each such node runs and responds, and repeat the command`,
   );
-}
-
-async function sendLimit(client: Client, bytesPerSecond: number): Promise<LimitChange> {
-  try {
-    // The OpenAPI document defines the response.
-    return (await client.post("/v1/cluster/transfer/limit", { bytesPerSecond })) as LimitChange;
-  } catch (cause) {
-    if (!(cause instanceof HutchError) || cause.code !== "no-such-route") throw cause;
-    throw new HutchError(
-      "not-implemented",
-      "Cannot limit transfers: the node runs an earlier release; give --url the address of an upgraded node",
-      { cause },
-    );
-  }
 }

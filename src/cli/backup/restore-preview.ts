@@ -15,18 +15,18 @@ const ACTIONS: Partial<Record<RestoreOutcome, string>> = {
 };
 
 export class Preview implements OutcomeSink {
-  readonly isWhole: boolean;
+  readonly #isWhole: boolean;
   #count = 0;
   #written: Promise<unknown> = Promise.resolve();
 
   constructor(isWhole: boolean) {
-    this.isWhole = isWhole;
+    this.#isWhole = isWhole;
   }
 
   add(address: string, outcome: RestoreOutcome): void {
     const action = ACTIONS[outcome];
     if (action === undefined) return;
-    if (this.isWhole)
+    if (this.#isWhole)
       this.#written = new Promise((resolve) =>
         process.stdout.write(`${action}\t${visible(address)}\n`, resolve),
       );

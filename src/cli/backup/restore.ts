@@ -22,7 +22,6 @@ import { openPlace } from "../../backup/places/open-place.ts";
 import type { Place } from "../../backup/places/place.ts";
 import { type RestoreSource, chooseSource } from "./restore-source.ts";
 import { verifyBuckets } from "./verify.ts";
-import { noteRepeated } from "../console/run-for-each.ts";
 import { applyPlan, previewPlan } from "./apply-plan.ts";
 import { expectSavedBuckets } from "./missing-bucket.ts";
 import { type Plan, listed, planOf, wishOf } from "./plan.ts";
@@ -47,7 +46,6 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   if (mode === "merge" && !isDryRun && !(await confirm(question, options))) return;
   await verifyBuckets(backup, plan.keys);
   await checkDeletions(plan, options, isDryRun);
-  if (mode !== "merge") for (const name of ["key", "prefix"]) noteRepeated(options, name);
   if (mode === "exact" && selection.buckets.length === 0) await noteUnsavedBuckets(backup, options);
   if (mode !== "merge" && chosen.isNewestPoint)
     note(

@@ -91,18 +91,12 @@ export async function connectTo(
   };
   const client = new Client({ urls: urlsFrom(options), send: named });
   node ??= await client.nodeName();
-  if ((await client.nodeName().catch(noNameIfOld)) === node) return client;
+  if ((await client.nodeName()) === node) return client;
   const { nodes } = await ask(client, "/v1/cluster/nodes");
   const found = nodes.find(({ id }) => id === node);
   if (found === undefined)
     throw new HutchError("usage", `Cannot find node "${node}": no node has that name`);
   return connectBeside(options, found.address, timeoutMs);
-}
-
-/** One of the two nodes runs a version that does not support such requests. */
-function noNameIfOld(thrown: unknown): string {
-  if (thrown instanceof HutchError && thrown.code === "not-implemented") return "";
-  throw thrown;
 }
 
 /**

@@ -5,13 +5,6 @@ import { EXIT } from "./exit-codes.ts";
 import { type Options, allValues, flagOf } from "./option-values.ts";
 import { note, visible } from "./terminal.ts";
 
-/** Releases before 0.5.0 took only the last value, so a script may select more than its author meant. */
-export function noteRepeated(options: Options, name: string): void {
-  const values = allValues(options, name);
-  if (values.length > 1)
-    note(`every ${flagOf(name)} counts, not only the last: ${visible(values.join(", "))}`);
-}
-
 /** The first failure ends the command, except that an absent key only sets the exit code. */
 export async function runForEach(
   [name, ...others]: readonly string[],
@@ -28,7 +21,6 @@ export async function runForEach(
       "usage",
       `Cannot repeat ${flagOf(name)} beside --watch; run the command once for each value`,
     );
-  noteRepeated(options, name);
   for (const value of values) {
     note(`${flagOf(name)} ${visible(value)}:`);
     await runWith(value).catch((error: unknown) => {

@@ -28,7 +28,7 @@ export async function clustersAmong(urls: readonly string[], options: Options): 
 
 async function tagAt(url: string, send: Send): Promise<string | undefined> {
   const response = await healthAt(url, send);
-  // An older node tells its cluster only to a token that may read it.
+  // A node of 0.10.0 tells its cluster only to a token that may read it.
   if (!response.headers.has(CLUSTER_HEADER)) return tagOf(new Client({ urls: [url], send }));
   return clusterTagIn(response);
 }
@@ -61,7 +61,7 @@ const ownTags = new WeakMap<Options, Promise<string>>();
 
 /**
  * Checks an address that the cluster of `given` has named. From this machine, it may lead to a node of another cluster,
- * which must get neither requests nor the token. An older node passes.
+ * which must get neither requests nor the token. A node of 0.10.0 passes.
  *
  * @throws HutchError `node-unreachable`
  */

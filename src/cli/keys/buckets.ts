@@ -4,7 +4,7 @@ import { HutchError } from "../../base/errors.ts";
 import { formatBytes, formatSpanMs } from "../../base/text/rounded.ts";
 import { isKnownSize, isOldSize } from "../../base/text/uncounted.ts";
 import type { BucketSize, CacheReport, CacheSummary } from "../../administration/reports.ts";
-import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
+import { type BucketProperties } from "../../quorum/operation.ts";
 import {
   formatDurationMs,
   formatSizeBytes,
@@ -238,9 +238,7 @@ const PROPERTY_COLUMNS: readonly Column<Property>[] = [
   { title: "value", cell: ([, value]) => value },
 ];
 
-/** @param answer lacks the properties that an older node does not know; these have their defaults */
-export function propertyLines(answer: Partial<BucketProperties>, width: number): readonly string[] {
-  const shape = { ...DEFAULT_BUCKET_PROPERTIES, ...answer };
+export function propertyLines(shape: BucketProperties, width: number): readonly string[] {
   const rows: readonly Property[] = [
     ["--n", String(shape.n)],
     ["--conflicts", shape.conflicts],

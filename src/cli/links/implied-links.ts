@@ -29,8 +29,7 @@ export function impliedBy({ links, impliedLinks = {} }: Linked, pair: string): s
 }
 
 /**
- * The change that sets `links`, and keeps the notes of those that stay as they are. It has no `impliedLinks` unless
- * there are any, because nodes before 0.4.0 refuse that property.
+ * The change that sets `links`, and keeps the notes of those that stay as they are.
  *
  * @param made the entry that is being linked, and the requested link for which that happens, if it is another one
  */

@@ -74,14 +74,10 @@ async function completePair(
   } catch (thrown) {
     if (!(thrown instanceof HutchError)) throw thrown;
     const [url, otherUrl] = [one, other].map((member) => visible(shellWord(entryOf(member))));
-    // Older nodes demand --merge even within a group. It is safe only while the keys reach each other anyway.
-    const isInGroup =
-      thrown.code !== "link-conflict" &&
-      [one, other].every((member) => !("state" in member) || isWorking(member));
     note(
       `hutch: warning: ${pair} have no working link: ${messageOf(thrown)}\n` +
         "Tombstones accumulate, and EACH_QUORUM misses a cluster, until you run " +
-        `\`hutch link ${one.bucket} --url ${url} --with ${otherUrl}${isInGroup ? " --merge" : ""}\``,
+        `\`hutch link ${one.bucket} --url ${url} --with ${otherUrl}\``,
     );
   }
 }
@@ -91,11 +87,6 @@ async function reach(member: Member, options: Options): Promise<Side> {
     throw new HutchError("usage", "a token is sent only to the clusters that the command names");
   if ("state" in member && !isWorking(member))
     throw new HutchError("unavailable", `the link to ${nameOf(member)} is ${member.state}`);
-  if (member.clusterId === undefined)
-    throw new HutchError(
-      "not-implemented",
-      `the node that links to ${nameOf(member)} is too old to report that cluster's id`,
-    );
   const side = await sideOf(member.bucket, { ...options, url: entryOf(member) });
   if (side.clusterId === member.clusterId) return side;
   throw new HutchError(

@@ -10,7 +10,6 @@ import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { note, visible } from "../console/terminal.ts";
 import { linksChange } from "./implied-links.ts";
-import { BUCKET_NAME } from "../../base/bucket-name.ts";
 
 const POLL_MS = 100;
 const WAIT_MS_MAX = 60_000;
@@ -37,16 +36,7 @@ export async function sideOf(bucket: string, options: Options): Promise<Side> {
     );
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const { name: cluster, id: clusterId } = await ask(client, "/v1/cluster");
-  const properties = (await client.json(`/v1/buckets/${bucket}`).catch((cause: unknown) => {
-    const isUnknownKind =
-      cause instanceof HutchError && cause.code === "bad-bucket" && BUCKET_NAME.test(bucket);
-    if (!isUnknownKind) throw cause;
-    throw new HutchError(
-      "not-implemented",
-      `Cannot link the grouped bucket "${bucket}": ${addresses[0]} runs an older version; upgrade it first`,
-      { cause },
-    );
-  })) as Side["properties"];
+  const properties = (await client.json(`/v1/buckets/${bucket}`)) as Side["properties"];
   return {
     client,
     bucket,
@@ -143,20 +133,10 @@ async function addLink(
   const links = withLink(side, other);
   // A link that was there before does not belong to the requested one.
   const pair = side.links.some((link) => isSameCluster(link, other)) ? undefined : impliedBy;
-  try {
-    await change(side, {
-      ...linksChange(side.properties, links, { entry: links.at(-1)!, pair }),
-      ...more,
-    });
-  } catch (thrown) {
-    if (pair === undefined || !(thrown instanceof HutchError && thrown.code === "unknown-field"))
-      throw thrown;
-    await change(side, { links, ...more });
-    note(
-      `hutch: warning: ${nameOf(side)} is older than 0.4.0, so its link to ${nameOf(other)} needs ` +
-        "a `hutch unlink` of its own",
-    );
-  }
+  await change(side, {
+    ...linksChange(side.properties, links, { entry: links.at(-1)!, pair }),
+    ...more,
+  });
 }
 
 export async function change({ client, bucket }: Side, properties: object): Promise<void> {

@@ -36,7 +36,6 @@ export async function askAdvice(client: Client, question: ScaleQuestion): Promis
   const { min, max, perNode, windowMs, changeMsMax } = question;
   const query = new URLSearchParams({ min: `${min}`, max: `${max}`, window: `${windowMs}ms` });
   if (perNode > 0) query.set("perNode", `${perNode}`);
-  // A node of an earlier release refuses this parameter.
   if (changeMsMax !== undefined) query.set("maxChangeTime", `${changeMsMax}ms`);
   // The response comes from our own server, and its OpenAPI document defines the fields.
   return (await client.json(`/v1/cluster/scale?${query}`)) as ScaleSummary;

@@ -3,8 +3,6 @@ import type { StopVerdict } from "../../administration/transfers.ts";
 import { AFTER_UPGRADE, unchosenFinding } from "../../administration/unchosen-kind.ts";
 import { HutchError } from "../../base/errors.ts";
 import { fewNames } from "../../base/text/uncounted.ts";
-import type { Client } from "../../client/client.ts";
-import { ask } from "../../administration/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { counted } from "../console/table.ts";
@@ -17,16 +15,10 @@ export async function canStop(options: Options): Promise<void> {
   const client = connect({ ...options, url: urlsFrom(options)[0] }, ANSWER_TIMEOUT_MS);
   const named = options["node"] === undefined ? undefined : String(options["node"]);
   const query = named === undefined ? "" : `?nodes=${encodeURIComponent(named)}`;
-  let refused: readonly string[] | undefined;
-  try {
-    // The OpenAPI document defines the response.
-    const verdict = (await client.json(`/v1/cluster/can-stop${query}`)) as StopVerdict;
-    report(verdict);
-    refused = verdict.refusedDatabases;
-  } catch (thrown) {
-    if (!(thrown instanceof HutchError) || thrown.code !== "no-such-route") throw thrown;
-    await checkEarlierRelease(client, named ?? (await client.nodeName()));
-  }
+  // The OpenAPI document defines the response.
+  const verdict = (await client.json(`/v1/cluster/can-stop${query}`)) as StopVerdict;
+  report(verdict);
+  const refused = verdict.refusedDatabases;
   if (refused?.length === 0) return;
   const finding = refused
     ? unchosenFinding(refused, AFTER_UPGRADE)
@@ -39,9 +31,10 @@ function report(verdict: StopVerdict): void {
   const { partitions, bucketsWithoutSpare } = verdict;
   const names = fewNames(verdict.nodes);
   if (!verdict.canStop)
-    throw refusal(
-      names,
-      `${counted(partitions, "partition")} would lack a quorum; ${remedyOf(verdict)}`,
+    throw new HutchError(
+      "unavailable",
+      `Cannot spare ${names} now: ${counted(partitions, "partition")} would lack a quorum; ` +
+        `${remedyOf(verdict)} (see \`hutch status\`)`,
     );
   print(`${visible(names)} can stop`);
   if (bucketsWithoutSpare.length > 0)
@@ -59,35 +52,4 @@ function remedyOf({ waitingFor, disconnected, neverVoting }: StopVerdict): strin
   return waitingFor.length > 0
     ? `wait until the replicas of ${fewNames(waitingFor)} serve again`
     : "stop fewer nodes at once, or let the layout change finish";
-}
-
-/** A node without the route gets a stricter rule: all other nodes serve, and no layout change is in progress. */
-async function checkEarlierRelease(client: Client, name: string): Promise<void> {
-  const [{ nodes }, { change, passedOver = [] }] = await Promise.all([
-    ask(client, "/v1/cluster/nodes"),
-    ask(client, "/v1/cluster/layout"),
-  ]);
-  if (!nodes.some(({ id }) => id === name))
-    throw new HutchError(
-      "bad-request",
-      `Cannot check "${name}" through an earlier release: pass the name of one node from \`hutch nodes\``,
-    );
-  if (change !== null) throw refusal(name, "a layout change is in progress; wait for its end");
-  const missing = nodes
-    .filter(({ id, state }) => id !== name && state !== "left")
-    .filter(({ id, state, uncounted }) => state !== "up" || uncounted || passedOver.includes(id))
-    .map(({ id }) => id);
-  if (missing.length > 0)
-    throw refusal(name, `not all other nodes serve; wait for ${fewNames(missing)}`);
-  print(`${visible(name)} can stop`);
-  print(
-    "all other nodes serve; an earlier release does not name the buckets without a spare replica",
-  );
-}
-
-function refusal(names: string, reason: string): HutchError {
-  return new HutchError(
-    "unavailable",
-    `Cannot spare ${names} now: ${reason} (see \`hutch status\`)`,
-  );
 }

@@ -6,7 +6,6 @@
 import type { Loaded, Recent, RecentReads } from "../../base/collections/recent-reads.ts";
 import { RecentMap } from "../values/recent-map.ts";
 import { type WatchLine, watchLines } from "./watching.ts";
-import { RequestError } from "../values/errors.ts";
 import { type Turn, WriteOrder } from "../transport/write-order.ts";
 import { countWatch } from "../transport/fetch-room.ts";
 import { type Incoming, openDownload } from "./download.ts";
@@ -197,14 +196,8 @@ export class Calls {
   ): Promise<Answer> {
     const request = touchRequest(bucket, key, ttl);
     const prefer = read === readRawEntry ? "return=representation" : undefined;
-    try {
-      const headers = { ...request.headers, Prefer: prefer };
-      return await this.key(bucket, key, { ...request, headers }, options, read);
-    } catch (cause) {
-      if (!(cause instanceof RequestError && cause.code === "no-such-route")) throw cause;
-      const detail = `Cannot touch "${key}": the node is older than 0.4.0; upgrade it first`;
-      throw new RequestError("not-implemented", detail, { ...cause, cause });
-    }
+    const headers = { ...request.headers, Prefer: prefer };
+    return await this.key(bucket, key, { ...request, headers }, options, read);
   }
 
   /** Reads a key. The result may be shared with other reads, and must not be changed. */
@@ -344,7 +337,7 @@ export class Calls {
   }
 }
 
-/** A node of an older version says nothing of the age and the expiry, so its result is not reused. */
+/** A result of unknown age, as from a proxy that drops the header, is not reused. */
 async function readLoaded(response: Response): Promise<Loaded<RawEntry>> {
   const result = await readRawEntry(response);
   const msOf = (name: string): number => parseFloat(response.headers.get(name) ?? "Infinity") || 0;

@@ -5,8 +5,6 @@
  *   /v1/cluster        layout version, asked for every `REFRESH_MS` while there are requests; where it has changed:
  *   /v1/cluster/ring   replicas of each partition and their addresses, in the compact form
  *
- * Older nodes ignore the parameter, respond with the long form, and give the addresses at /v1/cluster/nodes.
- *
  * It is only ever a hint: no request waits for it, a node that is not a replica forwards, and where
  * the ring cannot be read (a token without that right) requests go to
  * the nodes in turn.
@@ -108,20 +106,21 @@ export class RingView {
   }
 
   async #readRing(): Promise<void> {
-    const ring = (await this.#read("/v1/cluster/ring?compact=1")) as CompactRing | LongRing;
-    const { nodes } =
-      "nodes" in ring
-        ? ring
-        : ((await this.#read("/v1/cluster/nodes")) as Pick<CompactRing, "nodes">);
+    const ring = (await this.#read("/v1/cluster/ring?compact=1")) as CompactRing;
+    const { layoutVersion, q, n, nodes, replicas } = ring;
     const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
     this.#addresses = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
-    const { layoutVersion } = ring;
-    this.#ring = { layoutVersion, partitionBits: Math.log2(ring.q), replicasOf: lookupIn(ring) };
+    this.#ring = {
+      layoutVersion,
+      partitionBits: Math.log2(q),
+      replicasOf: (partition) =>
+        replicas.slice(partition * n, partition * n + n).map((at) => nodes[at]!.id),
+    };
   }
 
   /**
    * Adds a node once it has confirmed its name and its cluster. From here, its address may lead nowhere, or to a node
-   * of another cluster with the same name. An older node names no cluster, and is taken by its name. A starting or
+   * of another cluster with the same name. A node of 0.10.0 names no cluster, and is taken by its name. A starting or
    * foreign one is asked again after the next refresh. Never rejects.
    */
   async #meet(id: string): Promise<void> {
@@ -139,27 +138,12 @@ export class RingView {
   }
 }
 
-function lookupIn(ring: CompactRing | LongRing): Ring["replicasOf"] {
-  if ("partitions" in ring) return (partition) => ring.partitions[partition]?.owners ?? NO_OWNERS;
-  const { n, nodes, replicas } = ring;
-  return (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at]!.id);
-}
-
 interface CompactRing {
   readonly layoutVersion: number;
   readonly q: number;
   readonly n: number;
   readonly nodes: readonly NodeAnswer[];
   readonly replicas: readonly number[];
-}
-
-interface LongRing {
-  readonly layoutVersion: number;
-  readonly q: number;
-  readonly partitions: readonly {
-    readonly partition: number;
-    readonly owners: readonly string[];
-  }[];
 }
 
 interface NodeAnswer {

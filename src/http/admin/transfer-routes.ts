@@ -219,15 +219,12 @@ async function verdictOf(exchange: Exchange): Promise<StopVerdict> {
     check.unreached(),
   ]);
   const heard = new Map<string, ReplicaHealth>(reportsOf(exchange, surveyed));
-  // The refusal of an earlier release shows that the node runs, and gossip says whether it serves.
-  for (const { name, outcome } of surveyed)
-    if (outcome === "too-old") heard.set(name, { serves: true, votes: true });
   const { nodeId } = services.kv;
   heard.set(nodeId, { ...services.admin.transfers.own(), unreached });
   for (const node of probed) {
     const [health, reach] = [heard.get(node.name), REACH.safeParse(jsonOf(node)).data];
     if (health !== undefined && reach !== undefined) heard.set(node.name, { ...health, ...reach });
-    else if (node.outcome !== "too-old") heard.delete(node.name);
+    else heard.delete(node.name);
   }
   return { ...check.verdict(heard), refusedDatabases: await refusedAfterUpgrade(exchange) };
 }

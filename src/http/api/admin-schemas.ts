@@ -215,7 +215,7 @@ export const ADMIN_SCHEMAS = {
   TransferLimit: objectOf<LimitChange>({
     bytesPerSecond: INTEGER,
     applied: about("These nodes keep the limit until they restart.", TEXTS),
-    unconfirmed: list(object({ node: TEXT, reason: word("down", "silent", "too-old") })),
+    unconfirmed: list(object({ node: TEXT, reason: word("down", "silent") })),
   }),
   StopVerdict: objectOf<StopVerdict>({
     nodes: TEXTS,
@@ -318,7 +318,7 @@ export const ADMIN_SCHEMAS = {
       reads: NUMBER,
       writes: NUMBER,
       deletes: NUMBER,
-      listings: optional(NUMBER),
+      listings: NUMBER,
       refused: NUMBER,
       failed: NUMBER,
     }),

@@ -27,9 +27,9 @@ export interface LiveSample {
   readonly hotKeys: HotKeyReport;
   /** PUTs without a context that replaced a value, on the reporting node since its start. */
   readonly replacedUnread: number;
-  /** Of the reporting node; absent before 0.7.0. */
-  readonly watches?: { readonly open: number; readonly late: number; readonly limit: number };
-  /** Absent before 0.4.0, and on a node whose process is not measured. */
+  /** Of the reporting node. */
+  readonly watches: { readonly open: number; readonly late: number; readonly limit: number };
+  /** Absent on a node whose process is not measured. */
   readonly runtime?: LiveRuntime;
 }
 
@@ -44,8 +44,8 @@ export interface LiveRates {
   readonly reads: number;
   readonly writes: number;
   readonly deletes: number;
-  /** Pages of listings; absent before 0.7.0. */
-  readonly listings?: number;
+  /** Pages of listings. */
+  readonly listings: number;
   /** Problems from 400 to 499. */
   readonly refused: number;
   /** Problems from 500 on. */

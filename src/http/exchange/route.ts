@@ -50,8 +50,6 @@ export interface DataUse {
   readonly writes: "never" | "sometimes" | "always";
   /** Undeclared options that it obeys, or that cannot change its outcome. */
   readonly tolerates?: readonly string[];
-  /** Declared parameters whose misspellings are not refused, because released nodes served them. */
-  readonly forgives?: readonly string[];
   /** It carries requests of their own, each of which is judged again. */
   readonly hasItems?: boolean;
 }

@@ -5,7 +5,7 @@ import { type CheckedNode, about } from "./rule-parts.ts";
 
 export interface UncheckedNode {
   readonly name: string;
-  readonly outcome: "down" | "silent" | "too-old";
+  readonly outcome: "down" | "silent";
   readonly id: string;
 }
 
@@ -32,19 +32,9 @@ export function uncheckedFindings(
       {
         code: "node-not-checked",
         severity: "warning",
-        remedy: "Try again. If this persists, check the load, the log and the network there.",
+        remedy: "Try again. If this persists, check the load, log and network.",
       },
       (names) => `${names} could not be checked: no valid report arrived in time.`,
-    ),
-    ...about(
-      having("too-old"),
-      {
-        code: "node-too-old",
-        severity: "warning",
-        remedy: "Finish the rolling upgrade.",
-      },
-      (names) =>
-        `${names} could not be checked: an earlier release without this report runs there.`,
     ),
   ];
 }

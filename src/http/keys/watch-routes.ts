@@ -14,13 +14,12 @@
  */
 import { z } from "zod";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { HutchError, attempt } from "../../base/errors.ts";
+import { HutchError } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/text/spellings.ts";
 import type { WatchEvent, WatchEvents, WatchRequest } from "../../quorum/operation.ts";
 import { eventHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { checkOptions } from "../exchange/headers.ts";
-import { ignore } from "../exchange/ignored.ts";
 import { bucketOf } from "../exchange/key-path.ts";
 import { NDJSON_TYPE } from "../exchange/streams.ts";
 import type { WatchClient } from "../exchange/watch-streams.ts";
@@ -97,12 +96,8 @@ function dismissal({ services }: Exchange, type: string, since: string): string 
 type Start = Pick<WatchRequest, "since" | "isDuration">;
 
 function sinceOf(exchange: Exchange): Start {
-  const lastId = exchange.header("last-event-id");
-  if (lastId) return startAt(exchange, lastId);
-  // Released nodes served a watch whatever this parameter held, so an invalid one is only named.
-  const resumed = attempt(HutchError, () => startAt(exchange, exchange.twin("last-event-id")));
-  if (resumed === undefined) ignore(exchange, "?last-event-id", "last-event-id");
-  return resumed?.since ? resumed : startAt(exchange, exchange.query.text("since"));
+  const lastId = exchange.header("last-event-id") || exchange.twin("last-event-id")?.trim();
+  return startAt(exchange, lastId || exchange.query.text("since"));
 }
 
 /** The position in the node's format: "" for now, "0" for all, else Unix ms or an id. */

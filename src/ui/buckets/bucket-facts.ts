@@ -9,7 +9,7 @@ export interface BucketFacts {
   readonly name: string;
   /** Replaces the properties if the node cannot interpret them. */
   readonly problem?: string;
-  /** An estimate. Older nodes do not report it. */
+  /** An estimate. */
   readonly size?: { readonly keys: number; readonly bytes: number; readonly ageMs?: number };
   readonly n?: number;
   readonly conflicts?: string;

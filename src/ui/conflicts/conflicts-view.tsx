@@ -89,7 +89,6 @@ function Scan({ only }: { readonly only: string }): preact.JSX.Element {
 /** Writes that replaced a value without creating siblings, because they carried no causal context. */
 function Unread(): preact.JSX.Element | null {
   const { sample } = useLive();
-  // A node of an earlier version does not count them.
   const count = sample?.replacedUnread ?? 0;
   if (sample === undefined || count === 0) return null;
   return (

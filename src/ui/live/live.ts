@@ -139,7 +139,7 @@ class Live {
       if (isShown())
         this.#set({ ...this.state, history: withRecorded(this.state.history, samples) });
     } catch {
-      // Behind a load balancer, the request may reach a node of a release without this route.
+      // The charts work without the past, and say that it is missing.
       if (isShown() && !signal.aborted) this.#set({ ...this.state, lacksPast: true });
     }
   }

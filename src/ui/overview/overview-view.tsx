@@ -103,7 +103,7 @@ function Facts({ sample, pointAgeMs }: FactsProps) {
       <Fact name={`Free on ${sample.node}`} value={formatBytes(disk.freeBytes)} />
       <Fact name="Pending hints" value={formatCount(held)} href="#/hints" />
       <Fact name="Repair" href="#/repair" {...roundOf(repair.progress, cluster.nodes.down)} />
-      {watches !== undefined && watches.open > 0 && (
+      {watches.open > 0 && (
         <Fact
           name={`Watches on ${sample.node}`}
           value={formatCount(watches.open)}

@@ -12,7 +12,7 @@ interface ProcessChartsProps extends Pick<ChartProps, "seconds" | "shaded"> {
 }
 
 export function ProcessCharts({ node, points, ...time }: ProcessChartsProps) {
-  // A node of an earlier release reports neither.
+  // A node whose process is not measured reports neither.
   if (points.every(({ past }) => past?.runtime === undefined)) return null;
   const line = (name: string, member: keyof LiveRuntime, colour: string): Line => ({
     name,

@@ -1,34 +1,25 @@
-/** Reaching one node by way of others, also where their programs are older than the command. */
+/** Reaching one node by way of others. */
 import { expect, test } from "bun:test";
 import { connectTo } from "../../../src/cli/console/connect.ts";
 
 const SUMMARY = { name: "hutch" };
 
-/** A node that answers for itself whatever is asked; `status` where another one is named. */
-function startNode(
-  id: string,
-  others: readonly object[] = [],
-  status = 200,
-): Bun.Server<undefined> {
+/** A node that answers for itself whatever is asked. */
+function startNode(id: string, others: readonly object[] = []): Bun.Server<undefined> {
   return Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     fetch(request) {
       const headers = { "X-Node": id };
       if (request.url.endsWith("/nodes")) return Response.json({ nodes: others }, { headers });
-      const isNamed = [null, id].includes(request.headers.get("X-Node"));
-      if (isNamed || status === 200) return Response.json(SUMMARY, { headers });
-      return Response.json({ code: "not-implemented", detail: "later" }, { headers, status });
+      return Response.json(SUMMARY, { headers });
     },
   });
 }
 
-test.each([
-  ["the one that answers does not pass requests on", 200],
-  ["the other one does not take them", 501],
-])("connectTo() goes to the node's own address where %s", async (_, status) => {
+test("connectTo() goes to the node's own address where a proxy drops the name", async () => {
   const far = startNode("n2");
-  const near = startNode("n1", [{ id: "n2", address: `127.0.0.1:${far.port}` }], status);
+  const near = startNode("n1", [{ id: "n2", address: `127.0.0.1:${far.port}` }]);
   try {
     const options = { url: `http://127.0.0.1:${near.port}` };
     expect(await (await connectTo(options, "n2")).nodeName()).toBe("n2");

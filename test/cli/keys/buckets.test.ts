@@ -1,12 +1,6 @@
 /** What `hutch buckets` asks for and shows. */
 import { describe, expect, test } from "bun:test";
-import {
-  bucketsLines,
-  cacheLines,
-  changeFrom,
-  propertyLines,
-  sizeLines,
-} from "../../../src/cli/keys/buckets.ts";
+import { bucketsLines, cacheLines, changeFrom, sizeLines } from "../../../src/cli/keys/buckets.ts";
 import { withFreshSizes } from "../../../src/cli/keys/fresh-sizes.ts";
 import { HutchError } from "../../../src/base/errors.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../src/quorum/operation.ts";
@@ -127,13 +121,5 @@ describe("hutch buckets", () => {
   test("--quota-bytes takes a size, 0 or none", () => {
     const quotas = ["1KiB", "0", "none"].map((quotaBytes) => changeFrom({ quotaBytes }));
     expect(quotas).toEqual([1024, 0, 0].map((quotaBytes) => ({ quotaBytes })));
-  });
-
-  test("a property that an earlier version does not know is as usual there", () => {
-    const lines = propertyLines({ n: 2, ttl: 60, siblingsMax: 50, valueBytesMax: 1_048_576 }, 80);
-    expect(lines.join("\n")).toMatch(
-      /--n +2\n.*--strong +false\n.*--read-only +false\n.*--ttl +1m/s,
-    );
-    expect(lines.join("\n")).not.toContain("undefined");
   });
 });

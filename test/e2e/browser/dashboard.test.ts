@@ -638,7 +638,7 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     expect(late.troubles).toEqual([]);
   });
 
-  test("without the history, as from a released node, the charts begin with the page", async () => {
+  test("if the history cannot be read, the charts begin with the page", async () => {
     const { page: old, close } = await watchedPage(browser, [cluster.url(0)]);
     await old.route("**/v1/admin/history*", (route) => route.fulfill({ status: 404 }));
     await old.goto(`${cluster.url(0)}/ui`);

@@ -18,21 +18,14 @@ const link = (bucket: string, from: Store, url: string, ...more: string[]) =>
   from.run("link", bucket, "--with", url, "--yes", ...more);
 const linksOf = async (store: Store, bucket: string) => (await store.properties(bucket))["links"];
 
-/** A second address of a cluster. An old one reports its links without cluster ids, as f7d7dc4 does. */
-function proxyTo(store: Store, how: { refusesLinks?: boolean; isOld?: boolean } = {}): string {
+/** A second address of a cluster. */
+function proxyTo(store: Store, how: { refusesLinks?: boolean } = {}): string {
   const server = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     async fetch(request) {
       const { method, headers } = request;
       const { pathname } = new URL(request.url);
-      if (how.isOld && pathname === "/v1/links") {
-        const response = await fetch(store.url + pathname);
-        return new Response(
-          (await response.text()).replaceAll(/"clusterId": ?"\w+",/g, ""),
-          response,
-        );
-      }
       if (how.refusesLinks && pathname.startsWith("/v1/links/"))
         return new Response(null, { status: 401 });
       const body = method === "GET" ? null : await request.bytes();
@@ -138,13 +131,6 @@ test.concurrent.each(["up", "down"])(
     expect(await linksOf(eu, bucket)).toEqual([us.url]);
   },
 );
-
-test.concurrent("beside an old node, the last pair's command has --merge", async () => {
-  await linkedToUs("old");
-  const { stderr } = expectExit(await link("old", ap, proxyTo(eu, { isOld: true })), 0);
-  expect(stderr).toContain("too old");
-  expect(stderr).toContain(`link old --url ${ap.url} --with ${us.url} --merge`);
-});
 
 const unlink = async (bucket: string, from: Store, other: string) =>
   expectExit(await from.run("unlink", bucket, "--from", other, "--yes"), 0);

@@ -119,9 +119,11 @@ export async function clientWorksIn(
 
 /** `hutch/workers`, `hutch/next` and `hutch/unstorage`, with the client's own classes. */
 export async function adaptersWorkIn(machine: OtherMachine, runtime: string): Promise<void> {
-  // Configurations of workerd embed these released paths.
+  // Configurations of workerd embed these files (docs/from-redis.md).
+  const folder = join(machine.home, "node_modules/hutch");
+  const built = existsSync(join(folder, "src")) ? "scripts/built-client" : "scripts/plain";
   for (const name of ["client.js", "workers.js"])
-    expect(existsSync(join(machine.home, "node_modules/hutch/scripts/plain", name))).toBe(true);
+    expect(existsSync(join(folder, built, name))).toBe(true);
   const data = join(machine.home, "data");
   const node = await NodeProcess.start(data, { args: ["--partitions", "16"] });
   try {

@@ -144,10 +144,10 @@ describe("rules", () => {
         skewedClocks: [{ name: `n${at}`, offsetMs: -7_200_000, isOutvoted: at % 2 === 0 }],
       }),
     );
-    const outcomes = ["down", "silent", "too-old"] as const;
+    const outcomes = ["down", "silent"] as const;
     const unchecked = Array.from({ length: 300 }, (_, at) => ({
       name: `u${at}`,
-      outcome: outcomes[at % 3]!,
+      outcome: outcomes[at % 2]!,
     }));
     const thin = checked.map(({ name }) => ({ id: name, partitions: 3 }));
     const uses = checked.map((_, at) => ({ bucket: `b${at}`, share: at / 100 }));
@@ -227,11 +227,7 @@ test("a survey is bounded in concurrency and time, and accounts for every node",
   const result = await survey.surveyNodes(nodes, "/", send, { monoMs: () => nowMs });
   expect([runningMax, nowMs]).toEqual([survey.SURVEY_REQUESTS_MAX, survey.SURVEY_MS_MAX]);
   expect(sent).toBeLessThan(1000);
-  expect(result.map(({ outcome }) => outcome)).toEqual([
-    "too-old",
-    "too-old",
-    ...Array(998).fill("silent"),
-  ]);
+  expect(result.map(({ outcome }) => outcome)).toEqual(Array(1000).fill("silent"));
 });
 
 describe("in a cluster", () => {

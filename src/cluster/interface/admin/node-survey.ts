@@ -4,7 +4,6 @@
  * Invariant: the result has one entry for each other node that has not left, whether or not it was reached.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { HutchError } from "../../../base/errors.ts";
 import { Semaphore } from "../../../base/concurrency/semaphore.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { PassedAnswer, PassedRequest } from "../../../administration/reports.ts";
@@ -17,7 +16,6 @@ export const SURVEY_REQUESTS_MAX = 128;
 /** A node whose turn has not come by then counts as silent. This is below the timeout of `hutch status`. */
 export const SURVEY_MS_MAX = 2000;
 const NODE_TIMEOUT_MS = 1000;
-const NOT_IMPLEMENTED = 501;
 
 export interface SurveyTarget {
   readonly id: NodeId;
@@ -47,12 +45,10 @@ export function surveyNodes(
     try {
       const { status, body } = await send(id, request, timeoutMs);
       if (status === 200) return { id, name, outcome: "responded", body };
-      return { id, name, outcome: status === NOT_IMPLEMENTED ? "too-old" : "silent" };
     } catch (thrown) {
       if (!isExpected(thrown)) throw thrown;
-      const isOld = thrown instanceof HutchError && thrown.code === "not-implemented";
-      return { id, name, outcome: isOld ? "too-old" : "silent" };
     }
+    return { id, name, outcome: "silent" };
   };
   return Promise.all(nodes.map((node) => turns.run(() => askOne(node))));
 }
