@@ -5,7 +5,6 @@ import { refuse } from "./support/options.ts";
 /** The driver runs these. */
 const SUITES: Readonly<Record<string, () => Promise<{ suite: Suite }>>> = {
   headline: () => import("./suites/headline.ts"),
-  cluster: () => import("./suites/cluster.ts"),
   reference: () => import("./suites/reference.ts"),
   "request-path": () => import("./suites/request-path.ts"),
   stored: () => import("./suites/stored.ts"),
@@ -14,7 +13,6 @@ const SUITES: Readonly<Record<string, () => Promise<{ suite: Suite }>>> = {
   "strong-reads": () => import("./suites/strong-reads.ts"),
   ycsb: () => import("./suites/ycsb.ts"),
   documents: () => import("./suites/documents.ts"),
-  values: () => import("./suites/values.ts"),
 };
 
 /** These are programs of their own. */
@@ -25,13 +23,10 @@ const FILES: Readonly<Record<string, string>> = {
   path: "path",
   http: "http",
   redis: "redis",
-  "redis-limits": "redis-limits",
-  pauses: "pauses",
   depth: "depth",
   soak: "soak",
   shapes: "shapes",
   overload: "overload",
-  "catch-up": "catch-up",
   recovery: "recovery",
   churn: "churn",
   network: "network",
@@ -39,12 +34,8 @@ const FILES: Readonly<Record<string, string>> = {
   growth: "growth",
   large: "large",
   links: "links",
-  distance: "distance",
-  kill: "cluster-kill",
   nodes: "nodes",
   gossip: "gossip",
-  exchange: "exchange",
-  ring: "ring",
   sidecar: "sidecar",
   bodies: "worst-bodies",
   watch: "watch",
@@ -54,12 +45,8 @@ const FILES: Readonly<Record<string, string>> = {
 
 /** These names stand for another bench with these options. */
 const PRESETS: Readonly<Record<string, string>> = {
-  "slow-node":
-    "network --faults pauses --only hutch,etcd --kinds get,put,put-keyed,patch,incr,strong-put " +
-    "--round-trips 0 --rate 60 --onset 5 --seconds 5 --rounds 5",
   client: "sidecar --only calls",
   import: "backup --rows import --base none",
-  latency: "pauses",
   scale: "store --records 10000000",
 };
 

@@ -29,7 +29,7 @@ export async function fill(plan: Plan, clusters: Pair<Cluster>, protocol = PLAIN
 }
 
 /** Cold nodes on a busy machine can miss a deadline, so a pass with failures is shown and repeated once. */
-export async function writeEachKey(
+async function writeEachKey(
   targets: Cluster["targets"],
   protocol: Protocol,
   keyCount: number,

@@ -6,7 +6,6 @@ import { eachKeyOnce } from "../../src/load/workload.ts";
 import { type Cluster, urlOf } from "../support/clusters.ts";
 import { freePorts } from "../../test/harness/free-port.ts";
 import { orderIn } from "../support/timed-rounds.ts";
-import { clientPuts } from "./client-puts.ts";
 import {
   type Comparison,
   type Pair,
@@ -28,10 +27,8 @@ const BURST = 1000;
 const SHORT_WARMUP = 0.4;
 
 export const SCENARIOS = [
-  { rows: ["start", "put", "get", "memory", "single", "strong", "down"], run: threeNodes },
+  { rows: ["start", "put", "get", "memory", "strong"], run: threeNodes },
   { rows: ["equal-memory"], run: memoryAfterEqualWork },
-  { rows: ["client"], run: clientPuts },
-  { rows: ["five"], run: fiveNodes },
   { rows: ["one-put", "one-get", "redis"], run: oneNode },
   { rows: ["reference"], run: referenceRate },
   { rows: ["burst"], run: burst },
@@ -54,13 +51,7 @@ async function threeNodes(comparison: Comparison): Promise<void> {
   await comparison.throughput("put", "1.8x", clusters, puts);
   await comparison.throughput("get", "1.7x", clusters, closedLoop(plan, "read"), SHORT_WARMUP);
   if (comparison.wants("memory")) await memory(comparison, clusters);
-  if (comparison.wants("single")) await singleWriter(comparison, clusters);
   if (comparison.wants("strong")) await strongPuts(comparison, clusters);
-  if (!comparison.wants("down")) return;
-  for (const cluster of clusters) await cluster.kill(2);
-  await comparison.throughput("down", "1.3x", clusters, ({ targets }) =>
-    puts({ targets: targets.slice(0, 2) }),
-  );
 }
 
 /** Sampled after each slice of PUTs. */
@@ -95,17 +86,6 @@ function meanResidentMib(cluster: Cluster): number {
   return sumOf(pages, (page) => Number(/VmRSS:\s*(\d+)/.exec(page)?.[1])) / 1024 / pages.length;
 }
 
-async function singleWriter(comparison: Comparison, clusters: Pair<Cluster>): Promise<void> {
-  const puts = closedLoop(comparison.plan, "write", { connections: 1 });
-  await comparison.warmUp("single", clusters, puts, SHORT_WARMUP);
-  const slices = await comparison.alternate("single", clusters, puts);
-  for (const percent of [50, 99]) {
-    const usOf = ({ tally }: Slice): number => 1000 * tally.latency().quantileMs(percent / 100);
-    const figures = both(slices, (side) => side.map(usOf));
-    comparison.add(`single, p${percent} in µs`, "at most 1x", figures, slices);
-  }
-}
-
 async function strongPuts(comparison: Comparison, clusters: Pair<Cluster>): Promise<void> {
   for (const { targets } of clusters) {
     const made = await fetch(`${urlOf(targets[0]!)}/v1/buckets/strong`, {
@@ -118,12 +98,6 @@ async function strongPuts(comparison: Comparison, clusters: Pair<Cluster>): Prom
   await fill(comparison.plan, clusters, protocol);
   const puts = closedLoop(comparison.plan, "write", { protocol });
   await comparison.throughput("strong", "1.3x", clusters, puts, SHORT_WARMUP);
-}
-
-async function fiveNodes(comparison: Comparison): Promise<void> {
-  const clusters = await comparison.startBoth(5);
-  await fill(comparison.plan, clusters);
-  await comparison.throughput("five", "1.5x", clusters, closedLoop(comparison.plan, "write"));
 }
 
 async function oneNode(comparison: Comparison): Promise<void> {
