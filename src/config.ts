@@ -26,6 +26,7 @@ import {
   toggle,
 } from "./config/setting-kinds.ts";
 import { parseDurationMs, parseSizeBytes } from "./base/text/spellings.ts";
+import { RETIRED_KEYS, type RetiredKey, isRetired } from "./config/retired-settings.ts";
 
 /** The headings under which help and `config print` show the settings. */
 export type SettingGroup =
@@ -160,8 +161,6 @@ export const SETTINGS = {
   partitions: setting("node", powerOfTwo(16, 65_536), 256,
     "The number of partitions, which is fixed when the cluster is created. More partitions balance a large cluster " +
     "better, and cost more bookkeeping."),
-  rejoin: setting("node", choice("refuse", "rebuild"), "refuse",
-    "Accepted for earlier releases, and has no effect. A node catches up after an absence of any length."),
   forkCluster: setting("node", text("NAME", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/,
     "1 to 63 letters, digits, dots, dashes or underscores"), "",
     "Starts a copied data directory as part of a separate cluster, for example to rehearse a restore. Copies with " +
@@ -176,12 +175,6 @@ export const SETTINGS = {
   n: setting("replication", count(1, 15), 3,
     "The number of replicas for which the layout is balanced. It does not set the replication factor, which is the " +
     "bucket property n and 3 by default."),
-  r: setting("replication", count(0, 15), 0,
-    "Has no effect, and is accepted so that existing configurations still load. It must not exceed n. Set the read " +
-    "quorum with the bucket property consistency or the header X-Consistency."),
-  w: setting("replication", count(0, 15), 0,
-    "Has no effect, and is accepted so that existing configurations still load. It must not exceed n. Set the write " +
-    "quorum with the bucket property consistency or the header X-Consistency."),
 
   requestTimeoutMs: setting("requests", duration("1ms", "10m"), ms("2s"),
     "The time limit of a request without X-Timeout. A longer one tolerates slow disks, but delays errors. It must " +
@@ -274,12 +267,8 @@ export const SETTINGS = {
     "The uncompressed size of an SSTable block. Larger blocks compress better and need a smaller index, but slow " +
     "down point reads."),
   blobValueBytes: setting("storage", size("32", "64MiB"), bytes("16KiB"),
-    "Values of this size or more are stored in blob files, which compaction seldom copies. With table-version 1 it " +
-    "applies only if a bucket accepts large values. A smaller size lowers write amplification, but more commits " +
-    "wait for a second sync."),
-  tableVersion: setting("storage", count(1, 2), 2,
-    "Version of the SSTable format that the node writes. Set 1 during an upgrade from the first two releases, which " +
-    "cannot read version 2. With 1, repair and tombstone collection read whole partitions."),
+    "Values of this size or more are stored in blob files, which compaction seldom copies. A smaller size " +
+    "lowers write amplification, but more commits wait for a second sync."),
   tableBytes: setting("storage", size("4KiB", "4GiB"), bytes("32MiB"),
     "The size at which compaction starts the next SSTable. In a level of more than 512 SSTables they grow beyond " +
     "it, up to 256 MiB. A larger one means fewer files and coarser compactions."),
@@ -352,8 +341,6 @@ export const SETTINGS = {
   gcDelayMs: setting("cluster", duration("1s", "365d"), ms("24h"),
     "The minimum age at which a tombstone is garbage-collected. It must exceed request-timeout-max + hint-ttl + " +
     "drift-max. A member that is down for longer than gc-delay holds up the collection."),
-  maxAbsenceMs: setting("cluster", duration("0", "365d"), 0,
-    "Accepted for earlier releases, and has no effect. A node catches up after an absence of any length."),
   passOverAfterMs: setting("cluster", duration("0", "365d"), ms("5m"),
     "The downtime after which a layout change continues without a member, if that member is not leaving and the " +
     "partitions that move keep a majority of their replicas. 0 means that it always waits."),
@@ -396,19 +383,23 @@ export const PRESETS: Readonly<Record<Config["preset"], Partial<Config>>> = {
 };
 
 /** `memtableAgeMs` is `memtable-age`. */
-export function settingName(key: SettingKey): string {
-  const setting: AnySetting = SETTINGS[key];
+export function settingName(key: AcceptedKey): string {
+  const setting: AnySetting | undefined = isRetired(key) ? undefined : SETTINGS[key];
   return (
-    setting.name ?? key.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+    setting?.name ??
+    key.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
   );
 }
 
 /** `memtableAgeMs` is `HUTCH_MEMTABLE_AGE`. */
-export function variableName(key: SettingKey): string {
+export function variableName(key: AcceptedKey): string {
   return `HUTCH_${settingName(key).replaceAll("-", "_").toUpperCase()}`;
 }
 
 export const SETTING_KEYS = Object.keys(SETTINGS) as readonly SettingKey[];
+
+export type AcceptedKey = SettingKey | RetiredKey;
+export const ACCEPTED_KEYS: readonly AcceptedKey[] = [...SETTING_KEYS, ...RETIRED_KEYS];
 
 /** The text of one value, as a flag or the file would take it. */
 export function showValue<Key extends SettingKey>(key: Key, value: Config[Key]): string {

@@ -1,8 +1,8 @@
 /**
  * The composition root: from a configuration and ports to a running node.
  *
- *   data directory (lock, identity) -> cluster found or founded -> store -> cluster, clients, administration ->
- *     REST application
+ *   versions of the other nodes -> data directory (lock, identity) -> cluster found or founded -> store -> cluster,
+ *     clients, administration -> REST application
  *
  * Everything that touches the outside comes in as a port, so the same node runs on a machine (`cli/serve/serve.ts`),
  * inside another program (`index.ts`), and in the simulator. Shutdown goes the other way: `drain` lets running
@@ -33,6 +33,7 @@ import { MemoryWatch } from "./node/memory-watch.ts";
 import { observationOf } from "./node/node-metrics.ts";
 import type { NodePorts } from "./node/node-ports.ts";
 import { respNodeOf, sharedAlone } from "./node/node-redis.ts";
+import { refuseOtherVersions } from "./node/version-check.ts";
 import { selfOf } from "./node/node-self.ts";
 import { type AppOptions, type HttpServices, httpServices } from "./http/exchange/services.ts";
 import { type App, appOn } from "./http/app.ts";
@@ -87,6 +88,8 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
   const isAlone = config.seeds.length === 0 || ports.peers === undefined;
   const note = `node ${config.nodeId}`;
   const { partitions, forkCluster } = config;
+  const asking = ports.peers && refuseOtherVersions(config, ports, ports.peers.transport);
+  if (asking !== undefined) await asking;
   const directory = DataDirectory.open(disk, clock, random, note, partitions, isAlone, forkCluster);
   let bootstrap: ClusterBootstrap | undefined;
   let store: Store | undefined;

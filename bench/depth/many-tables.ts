@@ -141,7 +141,6 @@ function writeTable({ disk, clock }: World, id: number, index: number): TableMet
     compression: zstdCompression,
     origin: "compaction",
     createdMs: clock.wallMs(),
-    version: OPTIONS.tableVersion,
     blobValueBytes: Infinity,
     dueOf: alwaysDue,
   });

@@ -13,11 +13,19 @@
 import { HutchError } from "../base/errors.ts";
 import { atHome, isPathPlaceholder } from "../base/machine/home.ts";
 import { withoutSecrets } from "../base/text/secrets.ts";
-import type { AnySetting, Config, SettingKey } from "../config.ts";
-import { SETTING_KEYS, settingName, SETTINGS, PRESETS, variableName } from "../config.ts";
+import type { AcceptedKey, AnySetting, Config, SettingKey } from "../config.ts";
+import {
+  ACCEPTED_KEYS,
+  SETTING_KEYS,
+  settingName,
+  SETTINGS,
+  PRESETS,
+  variableName,
+} from "../config.ts";
 import { Complaint } from "./setting-kinds.ts";
 import { isApplicationVariable, isLinkVariable } from "./foreign-variables.ts";
 import { breachesOf } from "./relations.ts";
+import { RETIRED_SETTINGS, type RetiredKey, isRetired } from "./retired-settings.ts";
 import { parseVariable } from "../base/text/spellings.ts";
 import { nearest } from "../base/text/nearest.ts";
 
@@ -34,7 +42,7 @@ export interface ConfigFile {
 /** All sources of the configuration. */
 export interface ConfigSources {
   /** By property name, as the command line gave them. */
-  readonly flags: Partial<Readonly<Record<SettingKey, unknown>>>;
+  readonly flags: Partial<Readonly<Record<AcceptedKey, unknown>>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly file?: ConfigFile | undefined;
   /** The home folder of the user who runs the process: what `~` stands for in paths. */
@@ -74,7 +82,7 @@ const MEANT_NAMES: ReadonlyMap<string, string> = new Map([
 const SECRET_NAMES: readonly string[] = ["auth-token", "cluster-key"];
 
 interface GivenSetting {
-  readonly key: SettingKey;
+  readonly key: AcceptedKey;
   readonly raw: unknown;
   readonly origin: string;
 }
@@ -85,8 +93,9 @@ interface Findings {
   readonly warnings: string[];
 }
 
-const keyByName = new Map(SETTING_KEYS.map((key) => [settingName(key), key]));
-const keyByVariable = new Map(SETTING_KEYS.map((key) => [variableName(key), key]));
+const keyByName = new Map(ACCEPTED_KEYS.map((key) => [settingName(key), key]));
+const SETTING_NAMES = SETTING_KEYS.map(settingName);
+const keyByVariable = new Map(ACCEPTED_KEYS.map((key) => [variableName(key), key]));
 
 /**
  * @throws HutchError `bad-config`; its message has one line per error, its data has them as `errors`.
@@ -108,20 +117,15 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     findings.warnings.push(
       `${origins.host}: host ${config.host} names this machine for placement; listen says where clients reach it`,
     );
-  findings.warnings.push(...replicationWarnings(config, origins));
+  if (config.n !== SETTINGS.n.default)
+    findings.warnings.push(
+      `${origins.n}: n does not set the replication factor; use \`hutch buckets set BUCKET --n NUMBER\``,
+    );
   return { config, origins, warnings: findings.warnings };
 }
 
-/** Buckets and requests decide replication. An operator who sets `n`, `r` or `w` must not believe otherwise. */
-function replicationWarnings(config: Config, origins: LoadedConfig["origins"]): string[] {
-  const advice = {
-    n: "n does not set the replication factor; use `hutch buckets set BUCKET --n NUMBER`",
-    r: "r has no effect; use `hutch buckets set BUCKET --consistency LEVEL`",
-    w: "w has no effect; use `hutch buckets set BUCKET --consistency LEVEL`",
-  };
-  return (["n", "r", "w"] as const)
-    .filter((key) => config[key] !== SETTINGS[key].default)
-    .map((key) => `${origins[key]}: ${advice[key]}`);
+export function retiredWarning(origin: string, key: RetiredKey): string {
+  return `${origin}: ${settingName(key)} has no effect; ${RETIRED_SETTINGS[key]}`;
 }
 
 function isIpAddress(text: string): boolean {
@@ -148,9 +152,7 @@ function fileSettings(file: ConfigFile, findings: Findings): GivenSetting[] {
     if (key !== undefined) settings.push({ key, raw, origin: `file ${file.path}` });
     else if (MEANT_NAMES.has(name)) meantName(file, name, findings);
     else
-      findings.errors.push(
-        `${file.path}: ${name}: unknown key${suggestion(name, keyByName.keys())}`,
-      );
+      findings.errors.push(`${file.path}: ${name}: unknown key${suggestion(name, SETTING_NAMES)}`);
   }
   return settings;
 }
@@ -193,7 +195,7 @@ function reportVariable(name: string, findings: Findings): void {
     findings.errors.push(`${name}: unknown variable; use ${wanted}, which names a file`);
     return;
   }
-  const meant = nearest(name.slice("HUTCH_".length), keyByName.keys());
+  const meant = nearest(name.slice("HUTCH_".length), SETTING_NAMES);
   if (meant === undefined || isApplicationVariable(name, meant))
     findings.warnings.push(`${name}: unknown variable, ignored`);
   else
@@ -203,7 +205,7 @@ function reportVariable(name: string, findings: Findings): void {
 }
 
 function flagSettings(flags: ConfigSources["flags"]): GivenSetting[] {
-  return SETTING_KEYS.filter((key) => flags[key] !== undefined).map((key) => ({
+  return ACCEPTED_KEYS.filter((key) => flags[key] !== undefined).map((key) => ({
     key,
     raw: flags[key],
     origin: `--${settingName(key)}`,
@@ -222,6 +224,10 @@ function suggestion(name: string, candidates: Iterable<string>): string {
 function resolve(settings: readonly GivenSetting[], home: string | undefined, findings: Findings) {
   const given = new Map<SettingKey, { readonly value: unknown; readonly origin: string }>();
   for (const { key, raw, origin } of settings) {
+    if (isRetired(key)) {
+      findings.warnings.push(retiredWarning(origin, key));
+      continue;
+    }
     const { kind }: AnySetting = SETTINGS[key];
     const isPath = isPathPlaceholder(kind.placeholder) && typeof raw === "string";
     const value = kind.read(isPath && home !== undefined ? atHome(raw, home) : raw);

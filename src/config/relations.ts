@@ -21,20 +21,9 @@ export interface Breach {
 
 /** All relations that `config` breaks; empty when it is sound. */
 export function breachesOf(config: Config): Breach[] {
-  return [
-    replicationBreaches,
-    addressBreaches,
-    openBreaches,
-    tlsBreaches,
-    timeBreaches,
-    storageBreaches,
-  ].flatMap((breaches) => [...breaches(config)]);
-}
-
-function* replicationBreaches({ n, r, w }: Config): Generator<Breach> {
-  if (r > n) yield { key: "r", message: `r is ${r} and n is ${n}: more responses than replicas` };
-  if (w > n)
-    yield { key: "w", message: `w is ${w} and n is ${n}: more acknowledgements than replicas` };
+  return [addressBreaches, openBreaches, tlsBreaches, timeBreaches, storageBreaches].flatMap(
+    (breaches) => [...breaches(config)],
+  );
 }
 
 function* addressBreaches(config: Config): Generator<Breach> {

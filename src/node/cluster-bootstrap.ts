@@ -222,12 +222,16 @@ export class ClusterBootstrap implements PeerHandler {
     );
     this.#cluster = cluster;
     local.events.paused.on(() => this.#server.dropAllLinks());
-    const noteLayout = (): void => {
+    const noteCluster = (): void => {
       const { newest, members } = cluster.layouts.current;
-      directory.noteLayout(newest.version, members.size > 1);
+      directory.noteCluster({
+        layoutVersion: newest.version,
+        hasOthers: members.size > 1,
+        peerVersionMin: VERSIONS.min,
+      });
     };
-    noteLayout();
-    local.events.viewChanged.on(noteLayout);
+    noteCluster();
+    local.events.viewChanged.on(noteCluster);
     return cluster;
   }
 

@@ -15,7 +15,7 @@
  */
 import { z } from "zod";
 import { HutchError } from "../base/errors.ts";
-import { SETTING_KEYS } from "../config.ts";
+import { ACCEPTED_KEYS } from "../config.ts";
 import { isTrigger } from "./triggers.ts";
 
 export const PLAN_FORMAT = 1;
@@ -378,7 +378,7 @@ export const planSchema = z.strictObject({
   /** Nodes that are killed, or whose disk is lost, at the same time. */
   downAtOnceMax: count,
   /** In the form of flags. */
-  knobs: z.partialRecord(z.enum(SETTING_KEYS), z.string()),
+  knobs: z.partialRecord(z.enum(ACCEPTED_KEYS), z.string()),
   /** Small pages and queues (`node-parameters.ts`). */
   parameters: z.partialRecord(z.enum(BOUND_NAMES), count.min(1)).optional(),
   features: z.array(featureSchema).optional(),

@@ -70,6 +70,11 @@ export interface Identity extends ClusterIds {
   readonly layoutVersion: number;
   /** There were other nodes in that layout. */
   readonly hasOthers: boolean;
+  /**
+   * The oldest peer protocol of the last version that has found no older node at its start; 0 for none. Releases that
+   * do not know the field drop it.
+   */
+  readonly peerVersionMin: number;
 }
 
 export class DataDirectory {
@@ -154,7 +159,7 @@ export class DataDirectory {
 
   /** The owner that the headers of logs and manifests name. */
   get logOwner(): LogOwner {
-    return { clusterId: originIdOf(this.identity), nodeId: this.identity.nodeId };
+    return logOwnerOf(this.identity);
   }
 
   /** This node has lost data, so it never assigns a dot under the old incarnation again. */
@@ -183,10 +188,10 @@ export class DataDirectory {
   }
 
   /** If the write fails now, it is retried with the next layout. */
-  noteLayout(layoutVersion: number, hasOthers: boolean): void {
-    const known = this.identity;
-    if (known.layoutVersion === layoutVersion && known.hasOthers === hasOthers) return;
-    this.writeIfPossible({ layoutVersion, hasOthers });
+  noteCluster(known: Pick<Identity, "layoutVersion" | "hasOthers" | "peerVersionMin">): void {
+    const { layoutVersion, hasOthers, peerVersionMin } = this.identity;
+    const isSame = known.layoutVersion === layoutVersion && known.hasOthers === hasOthers;
+    if (!isSame || known.peerVersionMin !== peerVersionMin) this.writeIfPossible(known);
   }
 
   /**
@@ -239,6 +244,19 @@ export class DataDirectory {
   }
 }
 
+export function logOwnerOf(identity: Identity): LogOwner {
+  return { clusterId: originIdOf(identity), nodeId: identity.nodeId };
+}
+
+/** Whether `DataDirectory.open` would take the directory for a copy. Changes nothing. */
+export function isCopy(disk: Disk, stored: Identity): boolean {
+  if (stored.home === "") return false;
+  return (
+    disk.sizeOf(LOCK_FILE) < 0 ||
+    withBirthOfLock(disk, stored).home !== disk.fileIdentity(LOCK_FILE)
+  );
+}
+
 function takeLock(disk: Disk, note: string): DiskLock {
   try {
     return disk.lock(LOCK_FILE, note);
@@ -271,6 +289,7 @@ function createIdentity(disk: Disk, random: Random, q: number, isFormed: boolean
     home: "",
     layoutVersion: 0,
     hasOthers: false,
+    peerVersionMin: 0,
   };
 }
 
@@ -336,6 +355,7 @@ export function readIdentity(disk: Disk): Identity | undefined {
     layoutVersion:
       stored["layoutVersion"] === undefined ? 0 : integerField(stored, "layoutVersion"),
     hasOthers: stored["hasOthers"] === true,
+    peerVersionMin: typeof stored["peerVersionMin"] === "number" ? stored["peerVersionMin"] : 0,
     ...(format === FORK_FORMAT && { fork: forkIn(stored) }),
   };
 }

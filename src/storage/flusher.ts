@@ -133,7 +133,6 @@ export class Flusher {
       ports,
       options,
       manifest,
-      this.tables.blobValueBytes,
       memtable,
       () => this.isUrgent,
       new LevelSizes(levels, options).isUncompressed(0),

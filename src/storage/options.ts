@@ -1,4 +1,3 @@
-import { BLOBS_FROM_FORMAT } from "./levels/manifest-edit.ts";
 import type { DueOf } from "./table/block-summary.ts";
 
 /** Settings of one store. Every field is required here; `config.ts` has the defaults that users meet. */
@@ -32,11 +31,6 @@ export interface StoreOptions {
   readonly blockBytes: number;
   /** Values of at least this length are stored in blob files, which compaction does not copy. Default 16 KiB. */
   readonly blobValueBytes: number;
-  /**
-   * The table format that is written. Default 2. With 1, released programs can still open the store, but scans cannot
-   * skip blocks. Tables of either version are read.
-   */
-  readonly tableVersion: number;
   /** Size at which a compaction starts its next table; in large levels tables grow beyond it. Default 32 MiB. */
   readonly tableBytes: number;
   /** Number of level-0 tables that starts a compaction. Default 4. */
@@ -103,11 +97,6 @@ export type Retain = (
   valueStart: number,
   valueEnd: number,
 ) => boolean;
-
-/** The blob threshold for a store of that format. Below `BLOBS_FROM_FORMAT`, blobs need `Store.allowBlobsWhen`. */
-export function blobValueBytesAt({ blobValueBytes }: StoreOptions, format: number): number {
-  return format < BLOBS_FROM_FORMAT ? Infinity : blobValueBytes;
-}
 
 /** Largest key that storage takes; the entry header has 16 bits for it. */
 export const KEY_BYTES_MAX = 4096;

@@ -121,7 +121,6 @@ export class Quarantine {
       input: table,
       outputId: manifest.reserveFileIds(1),
       blockBytes: options.blockBytes,
-      tableVersion: options.tableVersion,
       suspectBlobs,
     });
     const added = output === undefined ? [] : [{ level, table: output }];

@@ -52,7 +52,7 @@ import {
 import { readLog, readWholeFile, type LogScan } from "./log/log-scan.ts";
 import { flushInWorker } from "./memory/flush-memtable.ts";
 import { Memtable, memtableCapacity } from "./memory/memtable.ts";
-import { type StoreOptions, blobValueBytesAt } from "./options.ts";
+import type { StoreOptions } from "./options.ts";
 import { removeUnfinished } from "./snapshot-files.ts";
 import type { StorePorts } from "./store-ports.ts";
 import type { TableMetadata } from "./table/table-metadata.ts";
@@ -377,7 +377,7 @@ async function replay(
   manifest: Manifest,
   plan: ReplayPlan,
 ): Promise<readonly TableMetadata[]> {
-  const sink = new ReplaySink(ports, options, manifest, manifest.state.format);
+  const sink = new ReplaySink(ports, options, manifest);
   let next = 0;
   for (const [at, id] of plan.walIds.entries()) {
     const scan = readLog(ports.disk, fileName("wal", id));
@@ -405,15 +405,13 @@ export class ReplaySink {
   private readonly ports: StorePorts;
   private readonly options: StoreOptions;
   private readonly ids: FileIds;
-  private readonly format: number;
   private readonly hash = new Uint32Array(4);
   private memtable: Memtable | undefined;
 
-  constructor(ports: StorePorts, options: StoreOptions, ids: FileIds, format: number) {
+  constructor(ports: StorePorts, options: StoreOptions, ids: FileIds) {
     this.ports = ports;
     this.options = options;
     this.ids = ids;
-    this.format = format;
   }
 
   /**
@@ -441,14 +439,8 @@ export class ReplaySink {
     const memtable = this.memtable;
     if (memtable === undefined) return;
     this.memtable = undefined;
-    const { ports, options, ids, format } = this;
-    const table = await flushInWorker(
-      ports,
-      options,
-      ids,
-      blobValueBytesAt(options, format),
-      memtable,
-    );
+    const { ports, options, ids } = this;
+    const table = await flushInWorker(ports, options, ids, memtable);
     if (table !== undefined) this.tables.push(table);
   }
 

@@ -30,12 +30,7 @@ import type { CompactJob } from "./jobs.ts";
 import { LaterFormatError } from "./later-format.ts";
 import { LAST_LEVEL, type Levels } from "./levels/levels.ts";
 import { Manifest, loadManifest } from "./levels/manifest.ts";
-import {
-  BLOB_FORMAT,
-  EMPTY_STATE,
-  dataFilesOf,
-  type ManifestState,
-} from "./levels/manifest-edit.ts";
+import { EMPTY_STATE, dataFilesOf, type ManifestState } from "./levels/manifest-edit.ts";
 import {
   LOG_KINDS,
   RECORD_TYPES,
@@ -45,7 +40,7 @@ import {
   type LogRecord,
 } from "./log/log-format.ts";
 import { type LogScan, readLog } from "./log/log-scan.ts";
-import { type StoreOptions, blobValueBytesAt } from "./options.ts";
+import type { StoreOptions } from "./options.ts";
 import { firstFreeId, lastSequenceOf, ReplaySink } from "./recovery.ts";
 import type { VerifyJob } from "./scrub/verify-table.ts";
 import type { ValuesJob, ValuesResult } from "./scrub/verify-values.ts";
@@ -83,8 +78,6 @@ export async function repairStore(
   const state = readableState(disk, owner);
   const found = await readTables(ports, losses, damagedFiles);
   const segments = readSegments(disk, owner, losses, damagedFiles);
-  // Without a readable manifest, the SSTables may hold any content. A node finds grouped buckets at its start.
-  const format = state === EMPTY_STATE ? BLOB_FORMAT : state.format;
   losses.push(...missingData(disk, state), ...missingWrites(segments, state));
   const unreadable = unreadableValues(ports, segments, state, losses);
   if (losses.length > 0 && !acceptLoss)
@@ -95,23 +88,22 @@ export async function repairStore(
     );
   directory.forget();
   const ids = new FreeIds(disk);
-  const sink = new ReplaySink(ports, options, ids, format);
+  const sink = new ReplaySink(ports, options, ids);
   for (const { scan, batches } of segments)
     for (const batch of batches) await sink.add(scan, batch, unreadable);
   await sink.flush();
   const kept = found.filter((table) => !damagedFiles.includes(fileName("table", table.id)));
   const inputs = [...kept];
   for (const input of found.filter((table) => !kept.includes(table))) {
-    const { blockBytes, tableVersion } = options;
-    const job = { input, outputId: ids.reserveFileIds(1), blockBytes, tableVersion };
+    const job = { input, outputId: ids.reserveFileIds(1), blockBytes: options.blockBytes };
     const { output } = await ports.workers.run<SalvageJob, SalvageResult>("salvage", job);
     if (output !== undefined) inputs.push(output);
   }
   inputs.push(...sink.tables);
-  const merged = await mergeAll(ports, options, ids, inputs, format);
+  const merged = await mergeAll(ports, options, ids, inputs);
   // Taken from the inputs, not the outputs: the last entries may have been deletes, and no sequence number is reused.
   const flushedSequence = Math.max(0, ...inputs.map((table) => table.largestSequence));
-  installManifest(ports, owner, ids, merged, flushedSequence, format);
+  installManifest(ports, owner, ids, merged, flushedSequence);
   for (const file of damagedFiles)
     if (disk.sizeOf(file) >= 0) disk.rename(file, quarantinedName(file));
   for (const table of inputs) disk.unlink(fileName("table", table.id));
@@ -293,7 +285,6 @@ async function mergeAll(
   options: StoreOptions,
   ids: FileIds,
   inputs: readonly TableMetadata[],
-  format: number,
 ): Promise<readonly TableMetadata[]> {
   if (inputs.length === 0) return [];
   const result = await ports.workers.run<CompactJob, MergeResult>("compact", {
@@ -302,10 +293,9 @@ async function mergeAll(
     outputIdCount: OUTPUTS_MAX,
     tableBytesMax: new LevelSizes(inLastLevel(inputs), options).tableBytes(LAST_LEVEL),
     blockBytes: options.blockBytes,
-    tableVersion: options.tableVersion,
     isBottommost: true,
     bytesPerSecond: 0,
-    blobValueBytes: blobValueBytesAt(options, format),
+    blobValueBytes: options.blobValueBytes,
     wastedBlobs: new Set(),
     retention: {},
   });
@@ -325,7 +315,6 @@ function installManifest(
   ids: FreeIds,
   tables: readonly TableMetadata[],
   flushedSequence: number,
-  format: number,
 ): void {
   const { disk, random } = ports;
   if (disk.sizeOf(CURRENT_FILE) >= 0) disk.unlink(CURRENT_FILE);
@@ -338,7 +327,6 @@ function installManifest(
       nextFileId: ids.next,
       flushedSequence,
       durableSequence: flushedSequence,
-      format,
     },
     () => random.u32(),
   );

@@ -53,6 +53,7 @@ export { WriteBatch } from "./write-batch.ts";
 export { VALUE_BYTES_MAX } from "./options.ts";
 export { decompressValue, storedContentOf } from "./blobs/compressed-values.ts";
 export type { Compression } from "./table/compression.ts";
+export { peek } from "./peek.ts";
 export { Snapshot } from "./snapshot.ts";
 export type { FsyncMode, RetentionParameters, StoreOptions } from "./options.ts";
 export type { EntryIterator } from "./iterators/entry-iterator.ts";
@@ -69,6 +70,7 @@ export type { Damage } from "./quarantine.ts";
 export type { ScrubProgress, ScrubResult } from "./scrub/scrubber.ts";
 export type { Selection } from "./table/block-summary.ts";
 export type { Segment } from "./range-sample.ts";
+export type { LogOwner } from "./log/log-format.ts";
 export type { StorePorts } from "./store-ports.ts";
 export type { StoreRead } from "./read-path.ts";
 
@@ -111,7 +113,6 @@ export class Store {
   readonly isNew: boolean;
   private ageTimer: Timer | undefined;
   /** By format. Each edit of the manifest has its own sync, so simultaneous callers share one. */
-  private readonly raises = new Map<number, Promise<void>>();
 
   private constructor(tables: TableSet, owner: StoreOwner, lastSequence: number) {
     this.isNew = lastSequence === 0;
@@ -283,43 +284,6 @@ export class Store {
   /** After a commit, the log waits for the writes of the current turn. `endOfTurn` returns no promise if none wait. */
   commitAfter(endOfTurn: () => Promise<void> | undefined): void {
     this.writePath.log.endOfTurn = endOfTurn;
-  }
-
-  /**
-   * Lets a store of an earlier format begin with blobs while `isAllowed`, unless it writes tables of version 1. The
-   * first table that refers to a blob raises the format, so a store of small values keeps its own.
-   */
-  allowBlobsWhen(isAllowed: () => boolean): void {
-    this.tables.areBlobsAllowed = isAllowed;
-  }
-
-  /** The latest content format that the store may hold (`manifest-edit.ts`). */
-  get format(): number {
-    return this.tables.manifest.state.format;
-  }
-
-  /**
-   * Resolves when every version that cannot read this content format will refuse the directory. Only then may such
-   * content be applied. Rejects with `disk-full`, with nothing changed.
-   */
-  async raiseFormat(format: number): Promise<void> {
-    this.failStop.refuseStopped();
-    if (format <= this.format) return;
-    try {
-      await this.raises.getOrInsertComputed(format, () =>
-        this.tables.manifest.append({ format }).finally(() => this.raises.delete(format)),
-      );
-    } catch (cause) {
-      if (!isPassing(cause)) this.failStop.fail(cause);
-      this.failStop.refuseStopped();
-      throw new HutchError(
-        "disk-full",
-        "Cannot prepare the disk for a new kind of data: it is full",
-        {
-          cause,
-        },
-      );
-    }
   }
 
   /** The disk space that puts may still use. */

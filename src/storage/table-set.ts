@@ -16,14 +16,13 @@ import type { Manifest } from "./levels/manifest.ts";
 import { dataFilesOf, type ManifestEdit } from "./levels/manifest-edit.ts";
 import { MapBudget } from "./map-budget.ts";
 import { Memtable, memtableCapacity } from "./memory/memtable.ts";
-import { type StoreOptions, blobValueBytesAt } from "./options.ts";
+import type { StoreOptions } from "./options.ts";
 import { RepeatedWarnings } from "../ports/minute-log.ts";
 import { removeTable } from "./remove-unused.ts";
 import { ReadingJobs } from "./reading-jobs.ts";
 import type { StorePorts } from "./store-ports.ts";
 import { ViewOwner } from "./store-view.ts";
 import { BlockCache } from "./table/block-cache.ts";
-import { SUMMARY_VERSION } from "./table/footer.ts";
 import { type ReadMode, Table } from "./table/table.ts";
 import type { TableMetadata } from "./table/table-metadata.ts";
 
@@ -50,8 +49,6 @@ export class TableSet {
   /** Listed tables that are too corrupt to open, and not replaced yet. All their data counts as lost. */
   closed: readonly TableMetadata[] = [];
   readonly cache: BlockCache;
-  /** See `Store.allowBlobsWhen`. */
-  areBlobsAllowed: () => boolean = () => false;
   /** The tables of the current view, by id. */
   private readonly shown = new Map<number, Table>();
   /** Those of them that had no map when they were last counted. */
@@ -78,14 +75,6 @@ export class TableSet {
       levels: tables.map(() => []),
       lostRanges,
     });
-  }
-
-  /** Values of at least this length go to blobs now. */
-  get blobValueBytes(): number {
-    const { options } = this;
-    const byFormat = blobValueBytesAt(options, this.manifest.state.format);
-    if (byFormat < Infinity || options.tableVersion < SUMMARY_VERSION) return byFormat;
-    return this.areBlobsAllowed() ? options.blobValueBytes : Infinity;
   }
 
   /** The tables of the current view that are read through a map. */

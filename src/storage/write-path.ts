@@ -25,7 +25,6 @@ import { EXPECTED_ENTRY_BYTES, Memtable, memtableCapacity } from "./memory/memta
 import { FROZEN_MEMTABLES_MAX, type StoreOptions } from "./options.ts";
 import type { SpaceGuard } from "./space-guard.ts";
 import type { ViewOwner } from "./store-view.ts";
-import { SUMMARY_VERSION } from "./table/footer.ts";
 import type { TableSet } from "./table-set.ts";
 import { type WriteBatch, encodedBatchBytes } from "./write-batch.ts";
 import { fileName } from "./file-names.ts";
@@ -151,16 +150,11 @@ export class WritePath {
     return this.segment.blob?.bytes ?? 0;
   }
 
-  /**
-   * Whether the next segment gets a blob. Table version 1 promises a directory that releases can open, and mode `os`
-   * has no sync that could order a value before its reference.
-   */
+  /** Whether the next segment gets a blob. Mode `os` has no sync that could order a value before its reference. */
   private get wantsBlob(): boolean {
-    const { memtableBytes, tableVersion, fsync } = this.options;
+    const { memtableBytes, fsync } = this.options;
     const bytes = this.views.current.active.largeValueBytes + this.blobBytes;
-    return (
-      bytes >= memtableBytes * STREAM_SHARE && tableVersion >= SUMMARY_VERSION && fsync !== "os"
-    );
+    return bytes >= memtableBytes * STREAM_SHARE && fsync !== "os";
   }
 
   /** A full blob is flushed early only by an idle flusher, so it never makes a small write wait. */
@@ -193,11 +187,7 @@ export class WritePath {
       hashKey(key, 0, key.length, hash);
       active.put(batch.kinds[i]!, key, batch.values[i]!, sequence + i, hash[0]!);
       const valueBytes = batch.values[i]!.length;
-      if (
-        valueBytes >= blobValueBytes &&
-        batch.kinds[i] === PUT_ENTRY &&
-        valueBytes >= this.tables.blobValueBytes
-      )
+      if (valueBytes >= blobValueBytes && batch.kinds[i] === PUT_ENTRY)
         active.largeValueBytes += valueBytes;
     }
     this.lastSequence += batch.count;

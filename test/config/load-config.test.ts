@@ -5,6 +5,7 @@ import type { Config, SettingKey } from "../../src/config.ts";
 import { SETTINGS, SETTING_KEYS, settingName, showValue, variableName } from "../../src/config.ts";
 import type { ConfigSources } from "../../src/config/load-config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
+import { RETIRED_KEYS } from "../../src/config/retired-settings.ts";
 import { openPorts } from "../../src/config/relations.ts";
 
 function load(sources: Partial<ConfigSources> = {}) {
@@ -98,9 +99,7 @@ describe("loadConfig()", () => {
     ]);
   });
 
-  test("refuses W > N, R > N and two listeners on one port, wherever they come from", () => {
-    expect(errorsOf({ flags: { w: "4" } })[0]).toStartWith("--w: w is 4 and n is 3");
-    expect(errorsOf({ environment: { HUTCH_R: "4" } })[0]).toStartWith("HUTCH_R: r is 4");
+  test("refuses two listeners on one port", () => {
     expect(errorsOf(fileOf({ peer: "127.0.0.1:7001" }))[0]).toStartWith(
       "hutch.toml: peer: 127.0.0.1:7001",
     );
@@ -184,8 +183,20 @@ describe("loadConfig()", () => {
     expect(load({ flags: { ...drill, gcDelayMs: "8001ms" } }).config.gcDelayMs).toBe(8001);
   });
 
-  test("max-absence and rejoin, which have no effect, are still accepted", () => {
-    expect(() => load({ flags: { maxAbsenceMs: "25h", rejoin: "rebuild" } })).not.toThrow();
+  test.each([...RETIRED_KEYS])("the retired setting %s is ignored with a warning", (key) => {
+    const [name, variable] = [settingName(key), variableName(key)];
+    const sources = {
+      ...fileOf({ [name]: 1 }),
+      environment: { [variable]: "1" },
+      flags: { [key]: "1" },
+    };
+    const { config, warnings } = load(sources);
+    expect(config).toEqual(load().config);
+    expect(warnings.map((warning) => warning.split("; ")[0])).toEqual(
+      ["file hutch.toml", variable, `--${name}`].map(
+        (origin) => `${origin}: ${name} has no effect`,
+      ),
+    );
   });
 
   test("takes values in every usual spelling, and an empty variable as none", () => {
@@ -244,11 +255,11 @@ describe("loadConfig()", () => {
 
   test("n, r and w warn that buckets decide replication", () => {
     expect(load({ flags: { n: "5", r: "1" }, environment: { HUTCH_W: "3" } }).warnings).toEqual([
-      expect.stringContaining("--n: n does not set the replication factor"),
-      expect.stringContaining("--r: r has no effect"),
       expect.stringContaining("HUTCH_W: w has no effect"),
+      expect.stringContaining("--r: r has no effect"),
+      expect.stringContaining("--n: n does not set the replication factor"),
     ]);
-    expect(load({ flags: { n: "3", r: "0", w: "0" } }).warnings).toEqual([]);
+    expect(load({ flags: { n: "3" } }).warnings).toEqual([]);
   });
 
   test("an unknown variable close to a knob is an error, any other a warning", () => {
@@ -309,8 +320,8 @@ describe("knobs", () => {
   test("the names of the contract are flags", () => {
     const promised =
       "node-id listen peer data-dir seeds cluster dc rack host weight fsync memtable-bytes memtable-age wal-segment-bytes " +
-      "gossip-interval hint-window hint-ttl hint-bytes-max repair-interval gc-delay max-absence scrub-interval " +
-      "request-timeout request-timeout-max hint-replay-delay disk-reserve partitions rejoin replace";
+      "gossip-interval hint-window hint-ttl hint-bytes-max repair-interval gc-delay scrub-interval " +
+      "request-timeout request-timeout-max hint-replay-delay disk-reserve partitions replace";
     expect(SETTING_KEYS.map(settingName)).toEqual(expect.arrayContaining(promised.split(" ")));
   });
 

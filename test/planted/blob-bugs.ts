@@ -28,16 +28,6 @@ export const BLOB_BUGS: readonly PlantedBug[] = [
     "true",
   ),
   bug(
-    "blobs-with-table-version-1",
-    "Table version 1 does not keep the format.",
-    "tableVersion1KeepsItsFormat",
-    {
-      file: "storage/table-set.ts",
-      find: " || options.tableVersion < SUMMARY_VERSION",
-      replace: "",
-    },
-  ),
-  bug(
     "shrunk-values-uncounted",
     "The tombstone of a large value counts as any other put.",
     "expiredValuesReturnTheirSpace",

@@ -1,9 +1,16 @@
 /** Mistakes in the handling of copied data directories and forks. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const CHECK = "cluster/membership/original-check.ts";
 
 export const COPIES: readonly PlantedBug[] = [
+  bugOfTest(
+    "copy-asks-no-version",
+    "A copy of an upgraded directory starts beside nodes without a common protocol.",
+    ["cluster/membership/version-check.test.ts", "a copy asks all"],
+    ["node/version-check", " && !isCopy(disk, identity)", ""],
+  ),
   {
     name: "question-counts-as-start",
     what: "A copy asks for its original with its own incarnation, which is later than the original's.",

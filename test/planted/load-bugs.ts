@@ -273,12 +273,6 @@ export const LOAD: readonly PlantedBug[] = [
     ],
   },
   bugOfTest(
-    "format-raised-by-each-write",
-    "Each of the first writes that need a later format syncs the manifest, one after another.",
-    ["storage/edges.test.ts", "simultaneous raises of the format share one sync"],
-    ["storage/store", "this.raises.getOrInsertComputed(", "new Map().getOrInsertComputed("],
-  ),
-  bugOfTest(
     "wait-counts-as-work",
     "The wait for a peer uses up the share of background work.",
     ["cluster/repair/anti-entropy/anti-entropy.test.ts", "the wait for a slow peer"],

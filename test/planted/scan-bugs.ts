@@ -75,11 +75,6 @@ export const SCAN_BUGS: readonly PlantedBug[] = [
     "A replica that has lost keys replaces a slow one.",
     edit("cluster-scan", "return source.unanswered === undefined;", "return !source.hasFailed;"),
   ),
-  ofScenes("properties-derived-before-wait", "A change of properties undoes a concurrent one.", {
-    file: "cluster/local/buckets/bucket-properties.ts",
-    find: "this.write(derive)",
-    replace: "this.write(() => entries)",
-  }),
   ofScenes(
     "pages-without-budget",
     "Any number of large pages grow at once.",
@@ -94,9 +89,4 @@ export const SCAN_BUGS: readonly PlantedBug[] = [
       replace: "lower.slice(0, Math.max(1, slash))",
     },
   ),
-  ofScenes("group-in-old-format", "A store with a grouped key keeps its format.", {
-    file: "cluster/local/buckets/grouped-format.ts",
-    find: "store.format < GROUPED_FORMAT",
-    replace: "store.format < 0",
-  }),
 ];

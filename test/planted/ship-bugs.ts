@@ -228,14 +228,6 @@ const MOVING: readonly PlantedBug[] = [
     "if (false)",
   ),
   moving(
-    "the format is raised before a table with CRDTs",
-    "crdts-before-format",
-    "A table with CRDTs is stored under format 1.",
-    SHIPPED,
-    "if (this.#summary.hasPieces)",
-    "if (false)",
-  ),
-  moving(
     "siblings in a last-write-wins bucket take the ordinary merge",
     "shipped-lww-siblings",
     "A table takes siblings that a merge would have collapsed.",

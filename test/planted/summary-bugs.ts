@@ -48,9 +48,9 @@ export const SUMMARIES: readonly PlantedBug[] = [
       {
         file: "storage/table/table-writer.ts",
         find: `valueStart, valueEnd);
-    this.summaries?.add(`,
+    this.summaries.add(`,
         replace: `valueStart, valueEnd);
-    if (kind === PUT_ENTRY) this.summaries?.add(`,
+    if (kind === PUT_ENTRY) this.summaries.add(`,
       },
     ],
   },

@@ -4,6 +4,8 @@
  */
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { settingName } from "../../src/config.ts";
+import { RETIRED_KEYS } from "../../src/config/retired-settings.ts";
 import { hutchInShell } from "../harness/program.ts";
 import type { ReleasedCluster } from "./cluster.ts";
 
@@ -172,6 +174,12 @@ const isArray = (shape: Shape): shape is readonly Shape[] => Array.isArray(shape
 const isObject = (shape: Shape): shape is { readonly [member: string]: Shape } =>
   typeof shape === "object" && !isArray(shape);
 
+const RETIRED_NAMES = RETIRED_KEYS.flatMap((key) => [key, settingName(key)]);
+
+/** A list of all settings, in either spelling, no longer shows the retired ones. */
+const isRetiredSetting = (name: string, list: object): boolean =>
+  RETIRED_NAMES.includes(name) && ("gc-delay" in list || "gcDelayMs" in list);
+
 /** Paths of what was there and is not, or is of another kind. More than there was is no loss. */
 export function lossesOf(now: Shape | undefined, was: Shape, path = ""): string[] {
   if (now === undefined) return [`${path} is gone`];
@@ -180,7 +188,7 @@ export function lossesOf(now: Shape | undefined, was: Shape, path = ""): string[
     return was.length === 0 || now.length === 0 ? [] : lossesOf(now[0], was[0]!, `${path}[]`);
   if (isObject(now) && isObject(was))
     return Object.entries(was).flatMap(([name, shape]) =>
-      lossesOf(now[name], shape, `${path}.${name}`),
+      isRetiredSetting(name, was) ? [] : lossesOf(now[name], shape, `${path}.${name}`),
     );
   return [`${path} was ${JSON.stringify(was)}, is ${JSON.stringify(now)}`];
 }

@@ -2,8 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { SETTING_KEYS, settingName, variableName } from "../../src/config.ts";
+import { ACCEPTED_KEYS, settingName, variableName } from "../../src/config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
+import { isRetired } from "../../src/config/retired-settings.ts";
 import { NODES } from "./cluster.ts";
 import { type BucketContents, contentsOf, lossesIn } from "./contents.ts";
 import type { Made } from "./data-maker.ts";
@@ -55,32 +56,18 @@ describe.each(releases)("release $name", ({ release }) => {
     expectWhole(cluster, "alone", jsonOf("alone.json"));
   });
 
-  test("the release can have its data back until the first value that merges by itself is there", () => {
-    const cluster = new OpenedCluster(release, made.atMs);
-    cluster.start("alone");
-    cluster.waitFor("alone", "/readyz");
-    const formatOf = (): number => cluster.inside("alone").store.format;
-    const write = (method: string, body: string): string =>
-      cluster.ask("alone", "/v1/kv/values/new", { method, body }).text;
-    write("PUT", "1");
-    write("DELETE", "");
-    expect(formatOf()).toBe(1);
-    expect(write("PATCH", '{"increment":1}')).toBe("1");
-    expect(formatOf()).toBe(2);
-    expectWhole(cluster, "alone", jsonOf("alone.json"));
-  });
-
   test("a configuration means the same, as a file, as variables and as flags", () => {
     const file = configFileOf(release, "n1");
-    const values = SETTING_KEYS.map((key) => [key, file.content[settingName(key)]] as const);
+    const values = ACCEPTED_KEYS.map((key) => [key, file.content[settingName(key)]] as const);
     const texts = values.filter(([, value]) => value !== undefined && value !== "");
     const flags = Object.fromEntries(texts.map(([key, value]) => [key, String(value)]));
     const environment = Object.fromEntries(
       texts.map(([key, value]) => [variableName(key), String(value)]),
     );
+    const current = Object.fromEntries(
+      Object.entries(made.config).filter(([key]) => !isRetired(key)),
+    );
     for (const sources of [{ file }, { environment }, { flags }])
-      expect(loadConfig({ environment: {}, flags: {}, ...sources }).config).toMatchObject(
-        made.config,
-      );
+      expect(loadConfig({ environment: {}, flags: {}, ...sources }).config).toMatchObject(current);
   });
 });

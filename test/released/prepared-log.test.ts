@@ -1,46 +1,44 @@
-/** A killed node leaves prepared zeros at the end of its log; each release reads all of the log before them. */
+/** A killed node leaves prepared zeros at the end of its log; the previous release reads all of the log before them. */
 import { expect } from "bun:test";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { BunDisk } from "../../src/bun/disk/disk.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
 import { readLog } from "../../src/storage/log/log-scan.ts";
 import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
 import { ROOT } from "../harness/pages.ts";
 import { checkOut, lackingHistory } from "./program.ts";
-import { RELEASES } from "./releases.ts";
+import { PREVIOUS_RELEASE as RELEASE } from "./releases.ts";
 import { testUnless } from "../harness/skips.ts";
 
 const KEYS = 30;
 const SPARE_BYTES = 1024;
 
-for (const release of RELEASES.map((path) => basename(path)))
-  testUnless(lackingHistory(release))(`${release} has every write of a node that was killed`, () =>
-    withDirectory(async (directory) => {
-      const released = await checkOut(release, join(directory, "released"));
-      let program = released;
-      const cluster = await ClusterProcess.start(1, directory, { checkoutOf: () => program });
-      const url = (at: number): string => cluster.key(0, "b", `k${at}`);
-      try {
-        await cluster.kill(0, "SIGTERM");
-        program = ROOT;
-        await cluster.restart(0, ["--table-version", "1"]);
-        const disk = new BunDisk(cluster.dataDir(0));
-        const zeroCount = (): number => {
-          const { bytes, soundEnd } = readLog(disk, filesOf(disk, "wal").at(-1)!.name);
-          return bytes.length - soundEnd;
-        };
-        let count = 0;
-        // The mark after a commit may use up the last zeros, and prepares no new ones.
-        for (; count < KEYS || (count < 2 * KEYS && zeroCount() < SPARE_BYTES); count++)
-          expect((await fetch(url(count), { method: "PUT", body: `v${count}` })).status).toBe(204);
-        await cluster.kill(0, "SIGKILL");
-        expect(zeroCount()).toBeGreaterThan(0);
-        program = released;
-        await cluster.restart(0);
-        for (let at = 0; at < count; at++)
-          expect(await (await fetch(url(at))).text()).toBe(`v${at}`);
-      } finally {
-        await cluster.stop();
-      }
-    }),
-  );
+testUnless(lackingHistory(RELEASE))(`${RELEASE} has every write of a node that was killed`, () =>
+  withDirectory(async (directory) => {
+    const released = await checkOut(RELEASE, join(directory, "released"));
+    let program = released;
+    const cluster = await ClusterProcess.start(1, directory, { checkoutOf: () => program });
+    const url = (at: number): string => cluster.key(0, "b", `k${at}`);
+    try {
+      await cluster.kill(0, "SIGTERM");
+      program = ROOT;
+      await cluster.restart(0);
+      const disk = new BunDisk(cluster.dataDir(0));
+      const zeroCount = (): number => {
+        const { bytes, soundEnd } = readLog(disk, filesOf(disk, "wal").at(-1)!.name);
+        return bytes.length - soundEnd;
+      };
+      let count = 0;
+      // The mark after a commit may use up the last zeros, and prepares no new ones.
+      for (; count < KEYS || (count < 2 * KEYS && zeroCount() < SPARE_BYTES); count++)
+        expect((await fetch(url(count), { method: "PUT", body: `v${count}` })).status).toBe(204);
+      await cluster.kill(0, "SIGKILL");
+      expect(zeroCount()).toBeGreaterThan(0);
+      program = released;
+      await cluster.restart(0);
+      for (let at = 0; at < count; at++) expect(await (await fetch(url(at))).text()).toBe(`v${at}`);
+    } finally {
+      await cluster.stop();
+    }
+  }),
+);

@@ -9,5 +9,5 @@ export const RELEASES: readonly string[] = readdirSync(import.meta.dir, { withFi
   .filter((entry) => entry.isDirectory())
   .map(({ name }) => releaseOf(name));
 
-/** The releases that know neither SSTables of version 2 nor references to blobs in the log. */
-export const BEFORE_FORMAT_5: readonly string[] = ["97ae4f1", "1f0a7ed"];
+/** 0.11.0, from which a rolling upgrade starts. */
+export const PREVIOUS_RELEASE = "61f98ba";

@@ -1,4 +1,5 @@
-/** A rolling upgrade to the default build, with TLS between the nodes. */
-import { RELEASE_ON_THE_JIT, testRollingUpgrade } from "./rolling.ts";
+/** A rolling upgrade to the default build (`scripts/test-run/builds.ts`), with TLS and a cluster key. */
+import { PREVIOUS_RELEASE } from "./releases.ts";
+import { testRollingUpgrade } from "./rolling.ts";
 
-testRollingUpgrade(RELEASE_ON_THE_JIT, { hasTls: true });
+testRollingUpgrade(PREVIOUS_RELEASE, { hasTls: true });

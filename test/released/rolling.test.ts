@@ -1,7 +1,4 @@
-/** A rolling upgrade from each release but that of `rolling-jit.test.ts`. */
-import { basename } from "node:path";
-import { RELEASES } from "./releases.ts";
-import { RELEASE_ON_THE_JIT, testRollingUpgrade } from "./rolling.ts";
+/** A rolling upgrade from 0.10.0, which has the peer protocol of 0.11.0. */
+import { testRollingUpgrade } from "./rolling.ts";
 
-for (const release of RELEASES.map((path) => basename(path)))
-  if (release !== RELEASE_ON_THE_JIT) testRollingUpgrade(release);
+testRollingUpgrade("1e439ab");

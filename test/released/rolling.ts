@@ -1,31 +1,21 @@
-/** A rolling upgrade from a release, with the released program itself and SSTables that it wrote. */
+/** A rolling upgrade with the released program itself, of a cluster that is linked with another. */
 import { expect } from "bun:test";
-import { readdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { FOOTER_BYTES } from "../../src/storage/table/footer.ts";
 import { ClusterProcess, hutch, withDirectory } from "../harness/node-process.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { ROOT } from "../harness/pages.ts";
+import { until } from "../harness/until.ts";
 import { checkOut, lackingHistory } from "./program.ts";
-import { BEFORE_FORMAT_5 } from "./releases.ts";
 import { testUnless } from "../harness/skips.ts";
 
-/** Its upgrade has a file of its own, which gets the default build (`scripts/test-run/builds.ts`). */
-export const RELEASE_ON_THE_JIT = "61f98ba";
-
+const NODES = [0, 1, 2];
 const KEYS = 40;
-const VERSION_AT = 8;
 /**
  * The preset `local` marks a node down after half a second, for which the JIT compiler can stall a new process on busy
  * cores. A request at ALL would then be refused, so the nodes gossip at the default interval.
  */
 const ARGS = ["--partitions", "16", "--memtable-bytes", "16KiB", "--gossip-interval", "1s"];
-
-function tableVersionsIn(directory) {
-  const names = readdirSync(directory).filter((name) => name.endsWith(".sst"));
-  const footers = names.map((name) => readFileSync(join(directory, name)).subarray(-FOOTER_BYTES));
-  return [...new Set(footers.map((footer) => footer.readUInt16LE(VERSION_AT)))];
-}
 
 /** Each round writes some keys anew and deletes one; the others stay in the tables of earlier rounds. */
 class Keys {
@@ -89,52 +79,183 @@ async function securityIn(directory: string) {
     ]);
 }
 
+async function run(checkout: string, url: string, command: string, exitCodes = [0]) {
+  const { exitCode, stdout, stderr } = await hutch([...command.split(" "), "--url", url], {
+    checkout,
+  });
+  expect(exitCodes, `${command}: ${stdout}${stderr}`).toContain(exitCode);
+  return stdout;
+}
+
+async function ask(url: string, method = "GET", body?: unknown, headers = {}) {
+  const init = { method, body: JSON.stringify(body), headers: { "X-Timeout": "20s", ...headers } };
+  const response = await fetch(url, init);
+  const text = await response.text();
+  expect(response.ok, `${method} ${url}: ${text}`).toBe(true);
+  return text === "" ? undefined : JSON.parse(text);
+}
+
+const BUCKETS = {
+  plain: { strong: false },
+  strong: { strong: true },
+  cache: { cache: { bytesMax: "16MiB" } },
+  "orders:grouped": { strong: false },
+};
+const QUERIES = ["", "values=1", "reverse=1&values=1", "delimiter=/", "prefix=1/&limit=3"];
+const LISTED_KEYS = Array.from({ length: 30 }, (_, at) => `${at % 6}/${at}`).sort();
+
+/** Every kind of bucket, used through all nodes. */
+class Features {
+  readonly #cluster: ClusterProcess;
+  #count = 0;
+
+  constructor(cluster: ClusterProcess) {
+    this.#cluster = cluster;
+  }
+
+  async create(): Promise<void> {
+    for (const [name, properties] of Object.entries(BUCKETS))
+      await ask(`${this.#cluster.url(0)}/v1/buckets/${name}`, "PUT", properties);
+  }
+
+  async check(): Promise<void> {
+    for (const bucket of Object.keys(BUCKETS).filter((name) => name !== "cache")) {
+      await Promise.all(
+        LISTED_KEYS.map((key, at) => this.#redis(at, bucket, "SET", key, "v".repeat(1 + 700 * at))),
+      );
+      await this.#checkListings(bucket);
+      await this.#checkScan(bucket);
+    }
+    for (const index of NODES) {
+      const count = ++this.#count;
+      for (const bucket of ["plain", "strong"])
+        expect(await this.#redis(index, bucket, "RPUSH", "list", "x")).toBe(count);
+      const counter = this.#cluster.key(index, "hits", "home");
+      expect(await ask(counter, "PATCH", { increment: 1 })).toBe(count);
+      // A cache may miss while the nodes learn of a restart.
+      const cached = async () => {
+        await this.#redis(index, "cache", "SET", `k${count}`, "v");
+        return this.#redis(index + 1, "cache", "GET", `k${count}`);
+      };
+      await until("the cache has the value", cached, (value) => value === "v");
+    }
+  }
+
+  async #checkListings(bucket: string): Promise<void> {
+    const pagesAt = (index: number) =>
+      Promise.all(
+        QUERIES.map((query) => ask(`${this.#cluster.url(index)}/v1/kv/${bucket}?${query}`)),
+      );
+    const [first, ...others] = await Promise.all(NODES.map(pagesAt));
+    expect(first[0].keys.map(({ key }) => key)).toEqual(expect.arrayContaining(LISTED_KEYS));
+    const essence = (pages) =>
+      pages.map(({ keys, partial }) => [keys.map(({ key, value }) => [key, value]), partial]);
+    for (const pages of others) expect(essence(pages)).toEqual(essence(first));
+  }
+
+  /** Each page comes from the next node. */
+  async #checkScan(bucket: string): Promise<void> {
+    const found = new Set<string>();
+    for (let [cursor, page] = ["0", 0]; page === 0 || cursor !== "0"; page++) {
+      const [next, keys] = await this.#redis(
+        page,
+        bucket,
+        "SCAN",
+        cursor,
+        "MATCH",
+        "*/*",
+        "COUNT",
+        "4",
+      );
+      cursor = next;
+      for (const key of keys) found.add(key);
+    }
+    expect([...found].sort()).toEqual(LISTED_KEYS);
+  }
+
+  async #redis(turn: number, bucket: string, ...words: string[]) {
+    const url = `${this.#cluster.url(turn % NODES.length)}/redis/${bucket}`;
+    return (await ask(url, "POST", words)).result;
+  }
+}
+
+/** A write and a touch go each way. */
+async function checkLink(urls: readonly string[], key: string): Promise<void> {
+  for (const [at, url] of urls.entries()) {
+    const [here, there] = [url, urls[1 - at]].map((each) => `${each}/v1/kv/linked/${key}-${at}`);
+    await ask(here, "PUT", key, { "X-TTL": "600" });
+    await until("the write has crossed the link", async () => (await fetch(there)).ok, Boolean);
+    const touch = { method: "POST", body: JSON.stringify(["EXPIRE", `${key}-${at}`, "9000"]) };
+    await until(
+      "the touch is taken",
+      async () => (await fetch(`${url}/redis/linked`, touch)).ok,
+      Boolean,
+    );
+    const ttl = () => ask(`${urls[1 - at]}/redis/linked`, "POST", ["TTL", `${key}-${at}`]);
+    await until("the touch has crossed the link", ttl, ({ result }) => result > 600);
+  }
+}
+
+/** The commands of both versions, through nodes of both versions. */
+async function checkCommands(programs: readonly string[], urls: readonly string[]): Promise<void> {
+  for (const program of programs)
+    for (const url of urls) {
+      const [buckets, status, doctor] = await Promise.all([
+        run(program, url, "buckets"),
+        run(program, url, "status"),
+        run(program, url, "doctor --json", [0, 1]),
+      ]);
+      for (const name of Object.keys(BUCKETS)) expect(buckets).toContain(name);
+      expect(status).toContain("3 up, 0 suspect, 0 down");
+      expect(doctor).not.toMatch(/node-down|node-not-checked|node-too-old/);
+    }
+}
+
 export function testRollingUpgrade(release: string, { hasTls = false } = {}): void {
   testUnless(lackingHistory(release))(
-    `a cluster of ${release} is upgraded node by node, and compaction upgrades its tables`,
+    `a linked cluster of ${release} is upgraded node by node, and a node can go back`,
     () =>
       withDirectory(async (directory) => {
         const released = await checkOut(release, join(directory, "released"));
-        const isEarly = BEFORE_FORMAT_5.includes(release);
-        const programs = [released, released, released];
+        const programs = NODES.map(() => released);
         const argsOf = hasTls ? await securityIn(join(directory, "machines")) : undefined;
         const options = { args: ARGS, argsOf, checkoutOf: (index) => programs[index] };
-        const cluster = await ClusterProcess.start(3, directory, options);
-        const keys = new Keys(cluster);
-        const runAs = async (index, program, args = []) => {
+        const cluster = await ClusterProcess.start(NODES.length, directory, options);
+        const [keys, features] = [new Keys(cluster), new Features(cluster)];
+        let far: ClusterProcess | undefined;
+        let round = 0;
+        const runAs = async (index: number, program: string): Promise<void> => {
           await cluster.kill(index, "SIGTERM");
-          if (isEarly && programs[index] === released)
-            expect(tableVersionsIn(cluster.dataDir(index))).toEqual([1]);
           programs[index] = program;
-          await cluster.restart(index, args);
+          await cluster.restart(index);
           await untilAllUp(cluster);
           await keys.write(index);
           await keys.expectAll(index);
+          await features.check();
+          await checkLink([cluster.url(index), far!.url(0)], `round${round++}`);
         };
         try {
+          mkdirSync(join(directory, "far"));
+          far = await ClusterProcess.start(1, join(directory, "far"), {
+            args: ["--cluster", "far"],
+            checkoutOf: () => released,
+          });
           await untilAllUp(cluster);
+          await run(released, cluster.url(0), `link linked --with ${far.url(0)} --yes`);
           await keys.write(0);
+          await features.create();
+          await features.check();
 
-          // With the release's table version the way back stays open.
-          await runAs(0, ROOT, isEarly ? ["--table-version", "1"] : []);
+          await runAs(0, ROOT);
+          await checkCommands([ROOT, released], [cluster.url(0), cluster.url(1)]);
           await compact(cluster, 0);
-          const files = readdirSync(cluster.dataDir(0));
-          expect(files.some((name) => name.endsWith(".blob"))).toBe(!isEarly);
           await runAs(0, released);
 
-          for (const index of [0, 1, 2]) await runAs(index, ROOT);
+          for (const index of NODES) await runAs(index, ROOT);
           await compact(cluster, 2);
           await keys.expectAll(2);
-          await cluster.kill(2, "SIGTERM");
-          expect(tableVersionsIn(cluster.dataDir(2))).toEqual([2]);
-          programs[2] = released;
-          if (isEarly) await expect(cluster.restart(2)).rejects.toThrow("ended with");
-          programs[2] = ROOT;
-          await cluster.restart(2);
-          await untilAllUp(cluster);
-          await keys.expectAll(2);
         } finally {
-          await cluster.stop();
+          await Promise.all([cluster.stop(), far?.stop()]);
         }
       }),
   );

@@ -6,9 +6,9 @@ import { freePort } from "../harness/free-port.ts";
 import { NodeProcess, withDirectory } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
 import { checkOut, lackingHistory } from "./program.ts";
+import { PREVIOUS_RELEASE as RELEASE } from "./releases.ts";
 import { testUnless } from "../harness/skips.ts";
 
-const RELEASE = "7176083";
 const VALUES = Array.from({ length: 1000 }, (_, key) => `${key} `.repeat(1500));
 
 testUnless(lackingHistory(RELEASE))(

@@ -1,15 +1,14 @@
-/** Backups, imports and deletions during an upgrade from 0.4.0, whose nodes take no pages, with both programs. */
+/** Backups, imports and deletions during an upgrade from the previous release, with both programs. */
 import { expect } from "bun:test";
-import { LARGE, Site, type Store, expectExit, expectFailure, large } from "../backup/fixture.ts";
+import { LARGE, Site, type Store, expectExit, large } from "../backup/fixture.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { hutch, withCluster } from "../harness/node-process.ts";
 import { ROOT } from "../harness/pages.ts";
 import { testUnless } from "../harness/skips.ts";
 import { checkOut, lackingHistory } from "./program.ts";
+import { PREVIOUS_RELEASE as RELEASE } from "./releases.ts";
 
-const RELEASE = "7176083";
 const OLD = 2;
-/** Some keys of `lww` have only new replicas, and go through pages. */
 const BUCKETS = { plain: LARGE, lww: { conflicts: "lww", n: 2 }, strong: { strong: true } };
 const NAMES = Object.keys(BUCKETS);
 
@@ -50,16 +49,12 @@ async function rollBack(place: string, newer: Store, older: Store): Promise<void
     if (name !== "lww") await older.patch(`${name}/k-counter`, { increment: 1 });
     await older.delete(`${name}/stays`);
   }
-  const spoiled = await contentsOf(older);
-  for (const option of ["--exact", "--changed-since=1m"])
-    expectFailure(await older.run("snapshot", "restore", place, option, "--yes"), "older version");
-  expect(await contentsOf(older)).toEqual(spoiled);
   await newer.restore(place, ["--exact"]);
   expect(await contentsOf(older)).toEqual(saved);
 }
 
 testUnless(lackingHistory(RELEASE))(
-  "keys are saved, deleted, restored and imported beside a node of 0.4.0, and by its commands",
+  "keys are saved, deleted, restored and imported beside a node of the previous release, and by its commands",
   async () => {
     await using site = new Site();
     const released = await checkOut(RELEASE, site.path("released"));

@@ -559,24 +559,3 @@ test("a repair writes tables of the size that the last level has in a store so l
   const tables = world.disk.list("").filter((file) => parseFileName(file)?.kind === "table");
   expect(tables.length).toBeWithin(256, 1024);
 });
-
-test("simultaneous raises of the format share one sync, also after a full disk has refused them", async () => {
-  const disk = new SimDisk();
-  const { store, close } = await openStore(worldOn(disk), BIG);
-  const raiseBy1000 = (formats: number[]) =>
-    Promise.allSettled(
-      Array.from({ length: 1000 }, async (_, caller) => {
-        const format = formats[caller % formats.length]!;
-        await store.raiseFormat(format);
-        return store.format >= format;
-      }),
-    );
-  disk.faults.failNth("append", 1, "no-space");
-  expect(await raiseBy1000([2])).toMatchObject(Array(1000).fill({ reason: { code: "disk-full" } }));
-  expect(store.format).toBe(1);
-
-  const before = disk.calls.length;
-  expect(await raiseBy1000([2, 3])).toMatchObject(Array(1000).fill({ value: true }));
-  expect(disk.calls.slice(before).filter(({ kind }) => kind === "sync")).toHaveLength(2);
-  await close();
-});

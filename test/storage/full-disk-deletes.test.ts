@@ -18,7 +18,7 @@ async function afterRefusedPuts(diskReserveBytes: number, freeBytes: number) {
     new Prng("full"),
   ];
   const sizes = { memtableBytes: MEMTABLE_BYTES, walSegmentBytes: MEMTABLE_BYTES };
-  const options = { ...SMALL_OPTIONS, ...sizes, diskReserveBytes };
+  const options = { ...SMALL_OPTIONS, ...sizes, diskReserveBytes, blobValueBytes: Infinity };
   const { store } = await openStore({ disk, clock, random }, options);
   const pass = async (ms: number): Promise<void> => {
     clock.advance(ms);

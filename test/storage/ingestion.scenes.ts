@@ -8,7 +8,6 @@ import { HutchError, messageOf } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { SimCrash } from "../../src/simulated-world/crash.ts";
 import { type SimNode, SimWorld } from "../../src/simulated-world/world.ts";
-import { BLOBS_FROM_FORMAT } from "../../src/storage/levels/manifest-edit.ts";
 import {
   type PendingTable,
   type Store,
@@ -80,7 +79,6 @@ export class IngestRun {
     machine.disk.faults.syncDelayMs = { min: 0, max: this.#prng.pick([1, 6]) };
     const opened = this.#open(machine);
     const { store } = opened;
-    this.#world.runUntil(store.raiseFormat(BLOBS_FROM_FORMAT), LIMIT_MS);
     for (const [key, text] of this.#check(store)) this.#values.set(key, [{ text }]);
     this.#complete = 0;
     this.#repeat(3, () => this.#write(store));

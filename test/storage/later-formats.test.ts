@@ -13,6 +13,7 @@ import {
   maskChecksum,
   RECORD_TYPES,
 } from "../../src/storage/log/log-format.ts";
+import { CONTENT_FORMAT, decodeEdit } from "../../src/storage/levels/manifest-edit.ts";
 import { readWholeFile, scanLog } from "../../src/storage/log/log-scan.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import { FOOTER_BYTES } from "../../src/storage/table/footer.ts";
@@ -96,4 +97,11 @@ test.each([
   expect(contentsOf(disk)).toEqual(before);
   await expectRefusal(openStore(world));
   expect(contentsOf(disk)).toContainEqual([name, Bun.hash(bytes)]);
+});
+
+test("a start records the current format, so that earlier versions refuse the store", async () => {
+  const disk = await diskWithTableAndLog();
+  const bytes = readWholeFile(disk, filesOf(disk, "manifest").at(-1).name);
+  const [{ payloadStart, end }] = scanLog("manifest", bytes).records;
+  expect(decodeEdit(bytes, payloadStart, end).format).toBe(CONTENT_FORMAT);
 });

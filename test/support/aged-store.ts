@@ -6,7 +6,6 @@ import { zstdCompression } from "../../src/bun/compression.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
 import { createStorageJobs, keepEverything, type Retention } from "../../src/storage/jobs.ts";
-import { BLOBS_FROM_FORMAT } from "../../src/storage/levels/manifest-edit.ts";
 import { type StoreOptions, WriteBatch } from "../../src/storage/store.ts";
 import { type OpenStore, openStore, SMALL_OPTIONS } from "../harness/parts/open-store.ts";
 
@@ -38,7 +37,6 @@ export class AgedStore {
     this.#retention = retention;
     this.#prng = new Prng(seed);
     this.#open();
-    this.wait(this.store.raiseFormat(BLOBS_FROM_FORMAT));
   }
 
   get store() {
@@ -89,10 +87,11 @@ export class AgedStore {
     this.wait(this.store.diskSnapshots.take(name, this.opened.directory.identityOfSnapshot()));
   }
 
-  restart(changes: Partial<StoreOptions> = {}): void {
+  restart(changes: Partial<StoreOptions> = {}, whileClosed?: () => void): void {
     Object.assign(this.#options, changes);
     this.machine.crash();
     this.machine.restart();
+    whileClosed?.();
     this.#open();
   }
 

@@ -10,7 +10,6 @@ import { eventually } from "../../../test/harness/until.ts";
 
 const [A, B, C, D, E] = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5"] as const;
 const OPERATOR = ". deploy/operator/operator.env";
-const DROP_INS = "/etc/systemd/system/hutch.service.d";
 /** Longer than `shutdown-timeout`, after which a stopped listener would close its connections. */
 const AFTER_RENEWAL_MS = 12_000;
 
@@ -62,10 +61,7 @@ export async function wholeLife(site: Site, executables: Executables, step: Step
 export async function upgrade(site: Site, executables: Executables, step: Step): Promise<void> {
   copyFileSync(executables.released, join(site.folder, "hutch"));
   await step("boot three machines", () => boot(site, A, B, C));
-  await step("install the release, with a drop-in for AF_NETLINK", async () => {
-    const dropIn = String.raw`printf "[Service]\nRestrictAddressFamilies=AF_NETLINK\n"`;
-    for (const address of [A, B, C])
-      await site.run(`ssh root@${address} 'mkdir ${DROP_INS}; ${dropIn} >${DROP_INS}/own.conf'`);
+  await step("install the release", async () => {
     await site.run(deployCommands("Install"));
     await awaitNodes(site, ["a", "b", "c"]);
   });
@@ -79,13 +75,6 @@ export async function upgrade(site: Site, executables: Executables, step: Step):
       const running = `/proc/$(systemctl show -P MainPID hutch)/exe --version`;
       assert((await site.run(`ssh root@${address} '${running}'`)).includes(VERSION));
     }
-  });
-  await step("restart the new version in the sandbox of the release", async () => {
-    const families = "RestrictAddressFamilies=\\nRestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX";
-    const restart = "systemctl daemon-reload; systemctl restart hutch";
-    await site.run(`ssh root@${C} 'printf "[Service]\\n${families}\\n" >${DROP_INS}/own.conf'`);
-    await site.run(`ssh root@${C} '${restart}'`);
-    await awaitNodes(site, ["a", "b", "c"]);
   });
   await step("read every acknowledged write", () => application.stop());
   await step("check the cluster", () => awaitNoFindings(site));

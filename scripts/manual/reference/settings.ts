@@ -8,6 +8,7 @@ import {
   settingName,
   variableName,
 } from "../../../src/config.ts";
+import { RETIRED_KEYS, RETIRED_SETTINGS } from "../../../src/config/retired-settings.ts";
 import { OTHER_VARIABLES } from "../../../src/config/load-config.ts";
 import { type Row, code, page, table } from "./markdown.ts";
 
@@ -41,9 +42,6 @@ const COMMON: readonly SettingKey[] = [
   "logLevel",
 ];
 
-/** The page lists these last. */
-const WITHOUT_EFFECT: readonly SettingKey[] = ["r", "w", "rejoin", "maxAbsenceMs"];
-
 const VARIABLES: Readonly<Record<string, string>> = {
   HUTCH_URL: "The node that commands connect to, or several with commas.",
   HUTCH_CONFIG: "The configuration file, as `--config`.",
@@ -57,9 +55,7 @@ const VARIABLES: Readonly<Record<string, string>> = {
 };
 
 export function settingsPage(): string {
-  const others = SETTING_KEYS.filter(
-    (key) => !COMMON.includes(key) && !WITHOUT_EFFECT.includes(key),
-  );
+  const others = SETTING_KEYS.filter((key) => !COMMON.includes(key));
   const groups = Map.groupBy(others, (key) => SETTINGS[key].group);
   return page(
     "src/config.ts",
@@ -79,8 +75,11 @@ export function settingsPage(): string {
     "## Other environment variables",
     table(["variable", "meaning"], OTHER_VARIABLES.map(variableRow)),
     "## Settings without effect",
-    "These are accepted so that existing configurations still load.",
-    settingTable(WITHOUT_EFFECT),
+    "These are accepted with a warning, so that existing configurations and saved plans still load.",
+    table(
+      ["setting", "instead"],
+      RETIRED_KEYS.map((key) => [`\`${settingName(key)}\``, RETIRED_SETTINGS[key]]),
+    ),
   );
 }
 

@@ -1,7 +1,9 @@
 /** The options of `hutch sim`: which runs to do, what happens in them, and how they are reported. */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { type SettingKey, SETTING_KEYS, settingName } from "../../config.ts";
+import { ACCEPTED_KEYS, type AcceptedKey, settingName } from "../../config.ts";
+import { retiredWarning } from "../../config/load-config.ts";
+import { isRetired } from "../../config/retired-settings.ts";
 import { nearest } from "../../base/text/nearest.ts";
 import { configOf } from "../../simulator/cluster-config.ts";
 import { type DrawOptions, drawPlan } from "../../simulator/draw-plan.ts";
@@ -86,6 +88,15 @@ export function readSimRequest(options: Options, machine: SimMachine): SimReques
   };
 }
 
+/** The warnings about retired settings among the knobs of a saved plan, or of `--set`. */
+export function knobWarnings({ source, draw }: SimRequest): string[] {
+  const [origin, knobs] =
+    "plan" in source ? [source.path, source.plan.knobs] : ["--set", draw.knobs];
+  return Object.keys(knobs ?? {})
+    .filter(isRetired)
+    .map((key) => retiredWarning(origin, key));
+}
+
 function sourceOf(options: Options, machine: SimMachine): SimRequest["source"] {
   const path = options["plan"];
   if (typeof path === "string")
@@ -160,9 +171,9 @@ function unknownKind(name: string, word: string, known: readonly string[]): Hutc
   );
 }
 
-function settingsOf(settings: unknown): Partial<Record<SettingKey, string>> | undefined {
+function settingsOf(settings: unknown): Partial<Record<AcceptedKey, string>> | undefined {
   if (!Array.isArray(settings)) return undefined;
-  const values: Partial<Record<SettingKey, string>> = {};
+  const values: Partial<Record<AcceptedKey, string>> = {};
   for (const setting of settings as readonly string[]) {
     const [name, ...value] = setting.split("=");
     if (name === undefined || value.length === 0)
@@ -185,8 +196,8 @@ function checkSettings(draw: DrawOptions): void {
   }
 }
 
-function settingKeyOf(name: string): SettingKey {
-  const open = SETTING_KEYS.filter((key) => !CLUSTER_SETTINGS.includes(key));
+function settingKeyOf(name: string): AcceptedKey {
+  const open = ACCEPTED_KEYS.filter((key) => isRetired(key) || !CLUSTER_SETTINGS.includes(key));
   const key = open.find((own) => settingName(own) === name);
   if (key !== undefined) return key;
   const question = guess(name, open.map(settingName));

@@ -28,7 +28,7 @@ import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
 import type { KnockMessage, KnockReply, PeerRequest } from "../peers/peer-messages.ts";
-import { hasCluster, readRefusal, uncertified } from "../peers/peer-refusal.ts";
+import { hasCluster, readRefusal, refuseOtherVersion, uncertified } from "../peers/peer-refusal.ts";
 import { addressObjection } from "./first-seed.ts";
 import { FoundingClaim, type Rival } from "./founding-claim.ts";
 import {
@@ -129,7 +129,8 @@ export class Formation {
   }
 
   /**
-   * Resolves when this node has discovered or founded a cluster. Rejects with `duplicate-node-id`.
+   * Resolves when this node has discovered or founded a cluster. Rejects with `duplicate-node-id`, and with
+   * `data-refused` beside a seed without a common version.
    * @param onSeedsMissing called after each round in which a seed did not respond, or the first one is overdue
    */
   async find(onSeedsMissing?: () => void): Promise<FormedCluster> {
@@ -291,7 +292,8 @@ export class Formation {
       return { ...answer, id: hello.nodeId, hasOtherCluster };
     } catch (thrown) {
       if (thrown instanceof HutchError) throw thrown;
-      // The seed is not up yet, or of another cluster or version. The log says which, and the next round retries.
+      refuseOtherVersion(thrown, address);
+      // The seed is not up yet, or of another cluster. The log says which, and the next round retries.
       const reason = `${address}: ${reasonOf(thrown)}`;
       peers.options.logger.debug("knock_failed", { reason });
       return reason;

@@ -21,6 +21,7 @@ import type { NodeConfig } from "../local/node/node-config.ts";
 import type { ConnectionPorts } from "../peers/peer-connection.ts";
 import { ANONYMOUS, EMPTY_KNOCK, knock } from "../peers/peer-knock.ts";
 import type { Hello } from "../peers/peer-protocol.ts";
+import { refuseOtherVersion } from "../peers/peer-refusal.ts";
 import { isDuplicateRefusal } from "./duplicate-node-guard.ts";
 
 const ASK_TIMEOUT_MS = 1000;
@@ -45,7 +46,7 @@ export class OriginalCheck {
    * Resolves when no process at `addresses` is the original or believes that it is up. The caller must refuse incoming
    * links meanwhile, because the addresses may lead to this very process.
    *
-   * @throws HutchError `duplicate-node-id`
+   * @throws HutchError `duplicate-node-id`, and `data-refused` if a process has no version in common with this one
    */
   async refuseLivingOriginal(addresses: readonly PeerAddress[]): Promise<void> {
     const { clock, logger } = this.#ports;
@@ -74,6 +75,7 @@ export class OriginalCheck {
         return "is-original";
       return "none";
     } catch (thrown) {
+      refuseOtherVersion(thrown, address);
       if (isDuplicateRefusal(thrown)) return this.#identify(address);
       this.#ports.logger.debug("knock_failed", { address, reason: messageOf(thrown) });
       return "none";

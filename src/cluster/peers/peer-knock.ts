@@ -28,6 +28,8 @@ export const EMPTY_KNOCK: KnockMessage = { kind: "knock", body: new Uint8Array(0
 /** Node ids are random, so no member has this one and no member refuses it as a duplicate. */
 export const ANONYMOUS: NodeId = "0000000000000000";
 
+type KnockPorts = Pick<ConnectionPorts, "transport" | "clock" | "hello">;
+
 export interface KnockAnswer {
   /** The hello of the responding node. */
   readonly hello: Hello;
@@ -36,7 +38,7 @@ export interface KnockAnswer {
 
 /** Rejects with `LinkRefusedError`, `DecodeError` or an error that says what happened. */
 export async function knock(
-  ports: ConnectionPorts,
+  ports: KnockPorts,
   address: PeerAddress,
   message: KnockMessage,
   timeoutMs: number,
@@ -69,7 +71,7 @@ export async function knock(
  * under this node's own id could end a copy of it. The hello has `mark` as its incarnation.
  */
 export function knockAnonymously(
-  ports: ConnectionPorts,
+  ports: KnockPorts,
   address: PeerAddress,
   timeoutMs: number,
   { message = EMPTY_KNOCK, mark = 0 }: { message?: KnockMessage; mark?: number } = {},

@@ -3,8 +3,13 @@
  * `curl` and another version can read.
  */
 import { equalBytes, utf8, utf8Text } from "../../base/bytes.ts";
-import { attempt } from "../../base/errors.ts";
-import { HELLO_BYTES_MAX, type RefusedLink } from "../../ports/transport.ts";
+import { HutchError, attempt } from "../../base/errors.ts";
+import {
+  HELLO_BYTES_MAX,
+  LinkRefusedError,
+  type PeerAddress,
+  type RefusedLink,
+} from "../../ports/transport.ts";
 import { commonVersion, type Hello, type VersionRange, VERSIONS } from "./peer-protocol.ts";
 
 export interface Refusal {
@@ -51,10 +56,13 @@ const WRONG_CLUSTER: Refusal = {
   code: "wrong-cluster",
   message: "this node is of another cluster",
 };
+/** The two ways from a release without a common protocol to this one. */
+export const UPGRADE_WAYS =
+  "upgrade releases before 0.10.0 to 0.11.0 first, or stop the whole cluster and start all nodes on the new version";
 const VERSION_MISMATCH: Refusal = {
   status: 426,
   code: "version-mismatch",
-  message: "no version of the peer protocol in common",
+  message: `no version of the peer protocol in common; ${UPGRADE_WAYS}`,
 };
 
 /** The reason to reject a link between two nodes that have sent their hellos; `undefined` if there is none. */
@@ -65,6 +73,19 @@ export function objection(ours: Hello, theirs: Hello): Refusal | undefined {
   if (isKnock && !(hasCluster(ours) && hasCluster(theirs))) return undefined;
   if (!hasCluster(ours)) return NOT_NOW;
   return equalBytes(ours.clusterId, theirs.clusterId) ? undefined : WRONG_CLUSTER;
+}
+
+/**
+ * For a node that is starting, after a failed knock at `address`.
+ *
+ * @throws HutchError `data-refused` if the node there has no version in common with this one
+ */
+export function refuseOtherVersion(thrown: unknown, address: PeerAddress): void {
+  if (!(thrown instanceof LinkRefusedError) || thrown.status !== VERSION_MISMATCH.status) return;
+  throw new HutchError(
+    "data-refused",
+    `Cannot start beside the node at ${address}: ${VERSION_MISMATCH.message}`,
+  );
 }
 
 const UNCERTIFIED: Refusal = {

@@ -8,7 +8,7 @@
  * - a value that the memtable refers to is never overwritten or truncated, even if its batch is rolled back.
  *
  * A value still goes through the log if it exceeds 2 MiB, because its compression would block the event loop. It also
- * does if the blob is full or cannot be created, with `table-version` 1, and with `fsync=os`, where no sync orders the
+ * does if the blob is full or cannot be created, and with `fsync=os`, where no sync orders the
  * value before its reference. So does a key's third version in one memtable, which spares a hot collection the
  * compression of each update.
  */

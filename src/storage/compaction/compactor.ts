@@ -311,11 +311,10 @@ export class Compactor {
       splitKey: compaction.splitKey,
       blockBytes: options.blockBytes,
       isUncompressed: sizes.isUncompressed(compaction.targetLevel),
-      tableVersion: options.tableVersion,
       isBottommost: compaction.isBottommost,
       bytesPerSecond: options.compactionBytesPerSecond,
       hurry: this.tables.hurry,
-      blobValueBytes: this.tables.blobValueBytes,
+      blobValueBytes: options.blobValueBytes,
       wastedBlobs: new Set(copied.values().filter(mayCopy)),
       retention: options.retention(),
     };

@@ -31,7 +31,7 @@ const UNCOMPRESSED_SPAN_MIN = GROWTH_MIN ** 2;
 
 export type CompactionOptions = Pick<
   StoreOptions,
-  "level0Trigger" | "levelBaseBytes" | "tableBytes" | "tableVersion"
+  "level0Trigger" | "levelBaseBytes" | "tableBytes"
 >;
 
 export class LevelSizes {

@@ -31,7 +31,6 @@ import { removeTable } from "../remove-unused.ts";
 import { BlockCache } from "../table/block-cache.ts";
 import { alwaysDue, type DueOf } from "../table/block-summary.ts";
 import type { Compression } from "../table/compression.ts";
-import { SUMMARY_VERSION } from "../table/footer.ts";
 import { Table } from "../table/table.ts";
 import { type TableMetadata, writtenBytesOf } from "../table/table-metadata.ts";
 import { TableWriter } from "../table/table-writer.ts";
@@ -53,8 +52,6 @@ export interface MergeJob {
   readonly blockBytes: number;
   /** New blocks are not compressed. */
   readonly isUncompressed?: boolean;
-  /** Of the outputs. */
-  readonly tableVersion: number;
   /** No table outside `inputs` holds older entries of these keys: delete entries are dropped. */
   readonly isBottommost: boolean;
   /** The rate limit for entries read; zero for none. */
@@ -206,7 +203,8 @@ class MergeOutputs {
       writer.add(keyBytes, keyStart, keyEnd, PUT_ENTRY, sequence, value, 0, value.length);
       return value.length;
     }
-    if (reference !== undefined && this.lacksDueTime(reference)) {
+    // A reference from a table of version 1 has no due time, so its value is read once.
+    if (reference !== undefined && reference.dueMs === undefined) {
       const value = this.blobs.read(reference);
       const dueMs = this.dueOf(keyBytes, keyStart, keyEnd, value, 0, value.length);
       writer.addReference(keyBytes, keyStart, keyEnd, sequence, { ...reference, dueMs });
@@ -225,11 +223,6 @@ class MergeOutputs {
     if (block === undefined) return;
     const isAligned = this.undisturbedBlocks++ >= UNDISTURBED_BLOCKS_MIN;
     writer.offer({ content: block.bytes, section: block.section }, isAligned);
-  }
-
-  /** The reference comes from a table of version 1: its value is read once, for the upgrade. */
-  private lacksDueTime(reference: BlobReference): boolean {
-    return reference.dueMs === undefined && this.job.tableVersion >= SUMMARY_VERSION;
   }
 
   private delete(entry: EntryIterator): void {
@@ -259,7 +252,6 @@ class MergeOutputs {
       origin: "compaction",
       createdMs: this.environment.clock.wallMs(),
       blobValueBytes: this.job.blobValueBytes,
-      version: this.job.tableVersion,
       dueOf: this.dueOf,
     });
     return this.writer;

@@ -10,6 +10,7 @@
  */
 import { sumsOf } from "../levels/level-sums.ts";
 import { LAST_LEVEL, type Levels } from "../levels/levels.ts";
+import { TABLE_FORMAT_VERSION } from "../table/footer.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import { type Compaction, rewriteInPlace, runFrom } from "./compaction.ts";
 import { type CompactionOptions, LevelSizes } from "./level-sizes.ts";
@@ -38,7 +39,7 @@ export function pickTidying(levels: Levels, options: CompactionOptions): Compact
 
 /** From the last level up, because ordinary compaction is most likely to reach the upper levels first. */
 function pickOutdated(levels: Levels, options: CompactionOptions): Compaction | undefined {
-  const isOutdated = ({ version }: TableMetadata): boolean => version < options.tableVersion;
+  const isOutdated = ({ version }: TableMetadata): boolean => version < TABLE_FORMAT_VERSION;
   const level = levels.tables.findLastIndex((tables) => tables.some(isOutdated));
   if (level < 0) return undefined;
   const sizes = new LevelSizes(levels, options);

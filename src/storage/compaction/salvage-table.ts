@@ -28,7 +28,6 @@ export interface SalvageJob {
   readonly input: TableMetadata;
   readonly outputId: number;
   readonly blockBytes: number;
-  readonly tableVersion: number;
   /** Only the values in these blobs are read, and of the others only the file must open. All are read if omitted. */
   readonly suspectBlobs?: ReadonlySet<number>;
 }
@@ -45,7 +44,7 @@ export interface SalvageResult {
  */
 export async function salvageTable(
   { disk, clock }: JobEnvironment,
-  { input, outputId, blockBytes, tableVersion: version, suspectBlobs }: SalvageJob,
+  { input, outputId, blockBytes, suspectBlobs }: SalvageJob,
   compression: Compression,
   dueOf: DueOf = alwaysDue,
 ): Promise<SalvageResult> {
@@ -58,7 +57,6 @@ export async function salvageTable(
     compression,
     origin: "salvage",
     createdMs,
-    version,
     dueOf,
   } as const;
   const blobs = new BlobReader(disk, compression);

@@ -172,8 +172,7 @@ export class Ingestion implements TableOwner {
         sequence,
         tableId: manifest.reserveFileIds(1),
         blockBytes: options.blockBytes,
-        tableVersion: options.tableVersion,
-        blobValueBytes: this.tables.blobValueBytes,
+        blobValueBytes: options.blobValueBytes,
       };
       const table = await ports.workers.run<IngestJob, TableMetadata | undefined>(
         "ingest",

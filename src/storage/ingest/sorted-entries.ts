@@ -52,7 +52,6 @@ export interface IngestJob {
   readonly blockBytes: number;
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
-  readonly tableVersion: number;
 }
 
 export class SortedEntries {
@@ -124,7 +123,6 @@ export async function writeSortedEntries(
     blockBytes,
     blobValueBytes,
     compression: isCompressible(job, compression) ? compression : undefined,
-    version: job.tableVersion,
     dueOf,
     origin: "flush",
     createdMs: clock.wallMs(),

@@ -39,21 +39,19 @@ export interface ManifestEdit extends LevelsEdit {
   readonly blobWalIds?: readonly number[];
   readonly removedWalIds?: readonly number[];
   readonly verified?: readonly VerifiedTable[];
-  /** The content format of the store from now on; omitted for format 1. */
+  /** The latest content format that the store may hold. The first releases omit it for format 1. */
   readonly format?: number;
 }
 
 /**
- * The newest content format that this version can read. A later one is refused.
+ * The newest content format that this version can read. Every manifest records it, and a later one is refused.
  *
  *   2   records with pieces of CRDTs (`causality/parts.ts`)
  *   3   buckets for large values, which lie there in chunks
- *   4   tables that refer to blobs (`blobs/blob.ts`); below 3, they need `Store.allowBlobsWhen`
+ *   4   tables that refer to blobs (`blobs/blob.ts`)
  *   6   grouped buckets; 5 is recorded by the tables themselves
  */
 export const CONTENT_FORMAT = 6;
-export const BLOB_FORMAT = 4;
-export const BLOBS_FROM_FORMAT = 3;
 
 /** Every byte of the table's file was read back and is right. */
 export interface VerifiedTable {
@@ -74,8 +72,6 @@ export interface ManifestState {
   readonly blobWalIds: readonly number[];
   /** Unix ms by table id; a table that is not in it was never read back as a whole. */
   readonly verifiedMs: ReadonlyMap<number, number>;
-  /** The latest of `CONTENT_FORMAT` that the store may hold. */
-  readonly format: number;
 }
 
 export const EMPTY_STATE: ManifestState = {
@@ -86,7 +82,6 @@ export const EMPTY_STATE: ManifestState = {
   walIds: [],
   blobWalIds: [],
   verifiedMs: new Map(),
-  format: 1,
 };
 
 export function applyEdit(state: ManifestState, edit: ManifestEdit): ManifestState {
@@ -100,12 +95,7 @@ export function applyEdit(state: ManifestState, edit: ManifestEdit): ManifestSta
     durableSequence: Math.max(state.durableSequence, edit.durableSequence ?? 0),
     walIds: walIds.sort((a, b) => a - b),
     blobWalIds: [...state.blobWalIds.filter((id) => !removed.has(id)), ...(edit.blobWalIds ?? [])],
-    format: Math.max(state.format, formatOf(edit)),
   };
-}
-
-function formatOf({ format = 1, added = [] }: ManifestEdit): number {
-  return added.some(({ table }) => table.blobs.length > 0) ? Math.max(format, BLOB_FORMAT) : format;
 }
 
 function verifiedAfter(
@@ -149,7 +139,7 @@ export function snapshotEdit(state: ManifestState): ManifestEdit {
       const atMs = state.verifiedMs.get(id);
       return atMs === undefined ? [] : [{ id, atMs }];
     }),
-    format: state.format,
+    format: CONTENT_FORMAT,
   };
 }
 
@@ -201,7 +191,6 @@ export function encodeEdit(writer: ByteWriter, edit: ManifestEdit): void {
     put(TAGS.added, LEVEL, [level]);
     TABLE.write(writer, table);
     put(TAGS.blob, BLOB, table.blobs);
-    // Releases that know only version 1 refuse this field, and with it the store.
     if (table.version > 1) put(TAGS.tableVersion, TABLE_VERSION, [table.version]);
   }
   put(TAGS.removed, varint, edit.removed);
@@ -209,14 +198,12 @@ export function encodeEdit(writer: ByteWriter, edit: ManifestEdit): void {
   if (edit.flushedSequence !== undefined) put(TAGS.flushedSequence, varint, [edit.flushedSequence]);
   if (edit.durableSequence !== undefined) put(TAGS.durableSequence, varint, [edit.durableSequence]);
   put(TAGS.addedWal, varint, edit.addedWalIds);
-  // Releases that cannot read references in the log refuse this field, and so do not remove the blob as an orphan.
   put(TAGS.blobWal, varint, edit.blobWalIds);
   put(TAGS.removedWal, varint, edit.removedWalIds);
   put(TAGS.healed, RANGE, edit.healed);
   put(TAGS.lostRange, RANGE, edit.lostRanges);
   put(TAGS.verified, VERIFIED, edit.verified);
-  // Releases that know only format 1 refuse this field.
-  const format = formatOf(edit);
+  const { format = 1 } = edit;
   if (format > 1) put(TAGS.format, varint, [format]);
 }
 
@@ -269,7 +256,7 @@ export function decodeEdit(content: Uint8Array, start: number, end: number): Man
       edit.format = readVersion(reader, "content of format", CONTENT_FORMAT);
     else throw new LaterEditError(`Cannot read manifest edit: unknown field ${tag}`);
   }
-  return { ...edit, format: formatOf(edit) };
+  return edit;
 }
 
 /** Version 1 is the default, and is never written. */

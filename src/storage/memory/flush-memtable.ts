@@ -29,7 +29,6 @@ export interface FlushJob {
   readonly blockBytes: number;
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
-  readonly tableVersion: number;
   readonly isUncompressed?: boolean;
 }
 
@@ -38,7 +37,6 @@ export function flushInWorker(
   { workers }: StorePorts,
   options: StoreOptions,
   ids: FileIds,
-  blobValueBytes: number,
   memtable: Memtable,
   isUrgent?: () => boolean,
   isUncompressed = false,
@@ -48,8 +46,7 @@ export function flushInWorker(
     usedWords: memtable.usedWords,
     tableId: ids.reserveFileIds(1),
     blockBytes: options.blockBytes,
-    blobValueBytes,
-    tableVersion: options.tableVersion,
+    blobValueBytes: options.blobValueBytes,
     isUncompressed,
   };
   return workers.run<FlushJob, TableMetadata | undefined>("flush", job, isUrgent);
@@ -69,7 +66,6 @@ export async function flushMemtable(
   const writer = new TableWriter(environment.disk, job.tableId, {
     blockBytes: job.blockBytes,
     blobValueBytes: job.blobValueBytes,
-    version: job.tableVersion,
     dueOf,
     compression: job.isUncompressed === true ? undefined : compression,
     origin: "flush",

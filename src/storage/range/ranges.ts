@@ -29,7 +29,7 @@ export class Ranges {
 
   /** The length from which a value lies in a blob, and not in its SSTable. */
   get blobValueBytes(): number {
-    return this.#tables.blobValueBytes;
+    return this.#tables.options.blobValueBytes;
   }
 
   /** The bytes of the writes that no SSTable has yet. */

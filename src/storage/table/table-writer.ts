@@ -30,7 +30,7 @@ import {
   UNCOMPRESSED,
   ZSTD,
 } from "./compression.ts";
-import { encodeFooter, FOOTER_BYTES, SUMMARY_VERSION, TABLE_FORMAT_VERSION } from "./footer.ts";
+import { encodeFooter, FOOTER_BYTES, TABLE_FORMAT_VERSION } from "./footer.ts";
 import { encodeRunDirectory, indexPiecesOf } from "./run-directory.ts";
 import { endSection, tableSalt, TRAILER_BYTES } from "./section.ts";
 import type { TableMetadata } from "./table-metadata.ts";
@@ -48,8 +48,6 @@ export interface TableWriterOptions {
   readonly createdMs: number;
   /** Values of at least this length are stored in a blob. */
   readonly blobValueBytes: number;
-  /** The version of the table format. */
-  readonly version: number;
   /** For the block summaries. */
   readonly dueOf: DueOf;
 }
@@ -60,7 +58,6 @@ export const TABLE_WRITER_DEFAULTS: TableWriterOptions = {
   origin: "flush",
   createdMs: 0,
   blobValueBytes: Infinity,
-  version: TABLE_FORMAT_VERSION,
   dueOf: alwaysDue,
 };
 
@@ -86,8 +83,7 @@ export class TableWriter {
   private readonly salt: number;
   private readonly block = new BlockBuilder();
   private readonly index = new BlockIndexWriter();
-  /** `undefined` for version 1. */
-  private readonly summaries: BlockSummaryWriter | undefined;
+  private readonly summaries = new BlockSummaryWriter();
   private readonly output = new ByteWriter(2 * APPEND_BYTES);
   /** The stored checksums of all sections so far, for the whole-file checksum. */
   private readonly checksums = new ByteWriter(4096);
@@ -113,7 +109,6 @@ export class TableWriter {
     this.disk = disk;
     this.id = id;
     this.options = { ...TABLE_WRITER_DEFAULTS, ...options };
-    this.summaries = this.options.version < SUMMARY_VERSION ? undefined : new BlockSummaryWriter();
     this.salt = tableSalt(id);
     this.file = new FileWriter(disk, fileName("table", id));
   }
@@ -124,7 +119,7 @@ export class TableWriter {
       this.writtenBytes +
       this.block.sizeBytes +
       this.index.bytes +
-      (this.summaries?.bytes ?? 0) +
+      this.summaries.bytes +
       bloomBytesFor(this.entryCount) +
       4 * TRAILER_BYTES +
       PROPERTIES_BYTES_ESTIMATE +
@@ -161,7 +156,7 @@ export class TableWriter {
       return this.addReference(keyBytes, keyStart, keyEnd, sequence, reference);
     }
     const dueMs =
-      kind === PUT_ENTRY && this.summaries !== undefined
+      kind === PUT_ENTRY && true
         ? this.options.dueOf(keyBytes, keyStart, keyEnd, valueBytes, valueStart, valueEnd)
         : Infinity;
     if (kind === PUT_ENTRY && valueEnd - valueStart >= this.options.blobValueBytes) {
@@ -170,7 +165,7 @@ export class TableWriter {
       return this.addReference(keyBytes, keyStart, keyEnd, sequence, { ...reference, dueMs });
     }
     this.addEntry(keyBytes, keyStart, keyEnd, kind, sequence, valueBytes, valueStart, valueEnd);
-    this.summaries?.add(this.keyHash[2]!, sequence, dueMs);
+    this.summaries.add(this.keyHash[2]!, sequence, dueMs);
   }
 
   /**
@@ -194,10 +189,9 @@ export class TableWriter {
     reference: BlobReference,
   ): void {
     const { blobId, sectionBytes, dueMs = 0 } = reference;
-    const isPlain = this.summaries === undefined;
-    const bytes = encodeReference(isPlain ? { ...reference, dueMs: undefined } : reference);
+    const bytes = encodeReference(reference);
     this.addEntry(keyBytes, keyStart, keyEnd, BLOB_ENTRY, sequence, bytes, 0, bytes.length);
-    this.summaries?.add(this.keyHash[2]!, sequence, dueMs);
+    this.summaries.add(this.keyHash[2]!, sequence, dueMs);
     this.blobBytes.set(blobId, (this.blobBytes.get(blobId) ?? 0) + sectionBytes);
   }
 
@@ -296,7 +290,7 @@ export class TableWriter {
         ? this.writeSection(content, UNCOMPRESSED)
         : this.writeSection(packed, ZSTD);
     this.index.end(bytes);
-    this.summaries?.endBlock();
+    this.summaries.endBlock();
     this.contentBytes += content.length;
     this.block.reset();
     if (this.output.length >= APPEND_BYTES) this.append();
@@ -337,7 +331,7 @@ export class TableWriter {
     const usesBlobs = this.blobBytes.size > 0;
     const sections = { blockCount, indexOffset, indexBytes, bloomBytes, propertiesBytes };
     const { bytes, checksum } = encodeFooter(
-      { version: this.options.version, tableId, fileBytes, usesBlobs, directoryBytes, ...sections },
+      { version: TABLE_FORMAT_VERSION, tableId, fileBytes, usesBlobs, directoryBytes, ...sections },
       checksums.view(),
     );
     this.output.raw(bytes);
@@ -346,7 +340,6 @@ export class TableWriter {
 
   /** Writes the block summaries and the run directory; returns the bytes of the directory. */
   private writeSummaries(index: BlockIndex, pieces: readonly Uint8Array[]): number {
-    if (this.summaries === undefined) return 0;
     const summaries = this.summaries.content();
     this.writeSection(summaries, UNCOMPRESSED);
     return this.writeSection(encodeRunDirectory(index, pieces, summaries), UNCOMPRESSED);
@@ -370,7 +363,7 @@ export class TableWriter {
   private metadata(fileBytes: number, checksum: number): TableMetadata {
     return {
       id: this.id,
-      version: this.options.version,
+      version: TABLE_FORMAT_VERSION,
       fileBytes,
       entryCount: this.entryCount,
       deletionCount: this.deletionCount,

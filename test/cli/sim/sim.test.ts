@@ -17,7 +17,7 @@ import {
 } from "../../../src/cli/sim/sim-lines.ts";
 import { withSavedPlan } from "../../../src/cli/sim/saved-plans.ts";
 import { doJob, type Laboratory } from "../../../src/cli/sim/sim-job.ts";
-import { readSimRequest, type SimMachine } from "../../../src/cli/sim/sim-options.ts";
+import { knobWarnings, readSimRequest, type SimMachine } from "../../../src/cli/sim/sim-options.ts";
 import { failedReport, type SimJob, type SimReport } from "../../../src/cli/sim/sim-protocol.ts";
 import { type Lane, SimSession, type SimTeller } from "../../../src/cli/sim/sim.ts";
 import { SimTotals } from "../../../src/cli/sim/sim-totals.ts";
@@ -181,7 +181,7 @@ describe("options", () => {
     [{ workload: "shelf.json" }, "usage", 'two buckets "c"'],
     [{ workload: "shelf.json" }, "usage", "MOST"],
     [{ set: ["hint-window=2y"] }, "bad-config", "is not a duration"],
-    [{ set: ["w=4"] }, "bad-config", "w is 4 and n is 3"],
+    [{ set: ["n=0"] }, "bad-config", "--n"],
     [{ seeds: "0" }, "bad-config", "from 1 to"],
     [{ seed: "-1" }, "bad-config", "from 0 to"],
     [{ nodes: "1.5" }, "bad-config", '--nodes "1.5": want a whole number'],
@@ -588,4 +588,16 @@ describe("a session", () => {
       "1 runs",
     ]);
   });
+});
+
+test("a retired setting in a saved plan or in --set is accepted with a warning", () => {
+  const plan = { ...drawPlan("retired", {}), knobs: { tableVersion: "1" } };
+  const saved = readSimRequest(
+    { plan: "old.json" },
+    { ...MACHINE, readFile: () => JSON.stringify(plan) },
+  );
+  expect([saved, request({ set: ["rejoin=rebuild"] })].flatMap(knobWarnings)).toEqual([
+    expect.stringContaining("old.json: table-version has no effect"),
+    expect.stringContaining("--set: rejoin has no effect"),
+  ]);
 });

@@ -37,7 +37,7 @@ function putBack(side: SimCluster, images: ReturnType<typeof imagesOf>): void {
     image.identity = "copied";
     side.machines[index]!.replaceDisk(image);
   }
-  for (const index of side.present) side.restart(index, { rejoin: "rebuild" });
+  for (const index of side.present) side.restart(index);
   side.quiesce();
 }
 
@@ -102,7 +102,7 @@ describe("deletions in a linked bucket", () => {
     us.crash(1);
     image.identity = "copied";
     us.machines[1]!.replaceDisk(image);
-    us.restart(1, { rejoin: "rebuild" });
+    us.restart(1);
     us.quiesce();
     both.waitFor(us, ["up"]);
     both.world.run(10_000);

@@ -3,6 +3,7 @@ import { expect, setDefaultTimeout } from "bun:test";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { checkOut, lackingHistory } from "../../released/program.ts";
+import { PREVIOUS_RELEASE as RELEASE } from "../../released/releases.ts";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { ClusterProcess, hutch, withDirectory } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
@@ -10,7 +11,6 @@ import { testUnless } from "../../harness/skips.ts";
 
 setDefaultTimeout(120_000);
 
-const RELEASE = "97ae4f1";
 const NODES = ["n1", "n2", "n3"];
 
 const textAt = async (url: string, init: RequestInit = {}): Promise<string> =>

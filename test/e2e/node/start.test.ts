@@ -68,7 +68,7 @@ describe("hutch serve", () => {
 
   test("W > N and port 0 end with 78 from flags too", async () => {
     await withDirectory(async (directory) => {
-      expect((await serve(directory, "--w", "4")).exitCode).toBe(78);
+      expect((await serve(directory, "--n", "0")).exitCode).toBe(78);
       expect((await serve(directory, "--listen", "127.0.0.1:0")).exitCode).toBe(78);
       expect(existsSync(join(directory, "n1"))).toBe(false);
     });

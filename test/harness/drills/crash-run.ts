@@ -11,7 +11,6 @@ import { CorruptionError, HutchError } from "../../../src/base/errors.ts";
 import { DiskError } from "../../../src/ports/disk.ts";
 import { SimCrash } from "../../../src/simulated-world/crash.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
-import { BLOBS_FROM_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import type { Store, StoreOptions } from "../../../src/storage/store.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
 import { openStore, SMALL_OPTIONS } from "../parts/open-store.ts";
@@ -104,7 +103,6 @@ class CrashRun {
       store = opened.store;
       this.check(store);
       this.result.recoveries++;
-      if (this.storeOptions.blobValueBytes < Infinity) await store.raiseFormat(BLOBS_FROM_FORMAT);
       await this.work(store);
       if (this.prng.chance(0.3)) await opened.close();
     } catch (error) {
@@ -123,7 +121,6 @@ class CrashRun {
       memtableBytes: prng.pick([600, 2000]),
       tableBytes: prng.pick([500, 1200]),
       levelBaseBytes: prng.pick([200, 2000, 100_000]),
-      tableVersion: prng.pick([1, 2]),
       blockBytes: 1024, // fewer disk calls for a table, so more compactions in a life
       readMode: "map",
     };

@@ -93,7 +93,6 @@ function emptyStore(): Store {
     readingJobs: strictJobs(new ManualClock()),
     onRollback: () => undefined,
     commitAfter: () => undefined,
-    allowBlobsWhen: () => undefined,
     get: () => undefined,
     snapshot: () => snapshot,
     apply: () => Promise.resolve(),

@@ -139,13 +139,7 @@ export function hooksAndWaitsOf(
   store: Store,
 ): Pick<
   Store,
-  | "whenCached"
-  | "whenAllCached"
-  | "whenPageCached"
-  | "cold"
-  | "onRollback"
-  | "commitAfter"
-  | "allowBlobsWhen"
+  "whenCached" | "whenAllCached" | "whenPageCached" | "cold" | "onRollback" | "commitAfter"
 > {
   return {
     whenCached: (key) => store.whenCached(key),
@@ -154,6 +148,5 @@ export function hooksAndWaitsOf(
     cold: store.cold,
     onRollback: (listener) => store.onRollback(listener),
     commitAfter: (endOfTurn) => store.commitAfter(endOfTurn),
-    allowBlobsWhen: (isAllowed) => store.allowBlobsWhen(isAllowed),
   };
 }

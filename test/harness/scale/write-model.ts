@@ -20,6 +20,7 @@ import {
   levelBytes,
   type Levels,
 } from "../../../src/storage/levels/levels.ts";
+import { TABLE_FORMAT_VERSION } from "../../../src/storage/table/footer.ts";
 import type { TableMetadata } from "../../../src/storage/table/table-metadata.ts";
 
 export type ModelOptions = CompactionOptions & { readonly memtableBytes: number };
@@ -113,7 +114,7 @@ export class WriteModel {
     const id = this.nextId++;
     return {
       id,
-      version: this.options.tableVersion,
+      version: TABLE_FORMAT_VERSION,
       fileBytes,
       entryCount: Math.ceil(fileBytes / ENTRY_BYTES),
       deletionCount: 0,

@@ -197,7 +197,7 @@ function missingMajority(seed: number): void {
   cluster.add();
   cluster.world.run(10_000);
   for (const key of written) expectNotMissing(cluster, other, key);
-  for (const i of away) cluster.restart(i, { rejoin: "rebuild" });
+  for (const i of away) cluster.restart(i);
   cluster.quiesce();
   for (const key of written) expectStatus(read(cluster, other, key, "QUORUM"), 200, key);
 }
@@ -214,7 +214,7 @@ function onlyReplica(seed: number): void {
   cluster.world.run(6000);
   if (!isChanging()) throw new Error("the join has not waited");
   for (const key of KEYS) expectNotMissing(cluster, near, key);
-  cluster.restart(away, { rejoin: "rebuild" });
+  cluster.restart(away);
   cluster.quiesce();
   for (const key of KEYS) expectStatus(read(cluster, near, key, "QUORUM"), 200, key);
 }

@@ -157,11 +157,11 @@ function everyKindInTables(seed: number): void {
   same(reminders, 2 * KEYS);
 }
 
-function formatBeforeCrdts(seed: number): void {
+function crdtsInTables(seed: number): void {
   const cluster = formed(seed, 1);
   write(cluster, "sets/k", { method: "PATCH", body: JSON.stringify({ add: ["x".repeat(250)] }) });
   const added = cluster.add();
-  same([mergedCount(cluster, added), localOf(cluster, added).store.format], [0, 2]);
+  same(mergedCount(cluster, added), 0);
 }
 
 function siblingsOfLww(seed: number): void {
@@ -553,7 +553,7 @@ export const MOVING_SCENARIOS = {
   "old values that no sender vouches for are shipped without a vote on each": agedWithoutVotes,
   "an old value that only its sender has is not shipped past the vote": deletedStaysDeleted,
   "TTLs, expiry events, strong keys, counters and another n all go into tables": everyKindInTables,
-  "the format is raised before a table with CRDTs": formatBeforeCrdts,
+  "CRDTs are shipped in tables": crdtsInTables,
   "siblings in a last-write-wins bucket take the ordinary merge": siblingsOfLww,
   "shipping does not wait for hints, and the handover does": shippingBeforeHints,
   "hints that hold up a handover have no rate": hintsWithoutRate,

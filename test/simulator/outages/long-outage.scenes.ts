@@ -238,7 +238,7 @@ export function loneWriterReturns(variant: Variant): void {
   three.passLongTime();
   cluster.heal();
   // Operators were told to pass this flag, so it must stay harmless.
-  cluster.restart(away, variant.seed % 2 === 1 ? { rejoin: "rebuild" } : undefined);
+  cluster.restart(away);
   three.expectRecovery();
 }
 
@@ -270,7 +270,7 @@ export function returnBesideDeadNode(variant: Variant): void {
   cluster.crash(dead);
   three.passLongTime();
   for (const bucket of three.available) three.put(near, three.place(bucket), "alone", ONE);
-  cluster.restart(away, variant.seed % 2 === 1 ? { rejoin: "rebuild" } : undefined);
+  cluster.restart(away);
   const isServing = (): boolean => cluster.isStarted(away) && cluster.isServing(away);
   cluster.waitFor("the node that has returned serves", isServing, REST_MS_MAX);
   cluster.world.run(NOTICE_MS);

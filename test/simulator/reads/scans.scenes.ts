@@ -8,7 +8,7 @@ import { ScriptedCluster } from "../../support/scripted-cluster.ts";
 import { comparePages } from "../../cluster/whole-buckets/listing/joined-pages.ts";
 import { LEAN_PAGE_SCENES } from "./lean-page-scenes.ts";
 import { compareGroupedPages } from "../../cluster/whole-buckets/listing/grouped-pages.ts";
-import { GROUPED_FORMAT_SCENES } from "./grouped-format-scenes.ts";
+import { GROUPED_BUCKET_SCENES } from "./grouped-bucket-scenes.ts";
 import { SLOW_SOURCE_SCENES } from "./slow-source-scenes.ts";
 import type { Scenes } from "../../planted/scenes.ts";
 
@@ -60,7 +60,7 @@ function exportsAcross(
 
 export const SCAN_SCENES: Record<string, (seed: number) => void> = {
   ...LEAN_PAGE_SCENES,
-  ...GROUPED_FORMAT_SCENES,
+  ...GROUPED_BUCKET_SCENES,
   ...SLOW_SOURCE_SCENES,
   "an export is whole while three nodes grow to five": (seed) => exportsAcross(seed, 3, {}, grow),
   "an export of a strong bucket is whole then too": (seed) =>

@@ -27,7 +27,7 @@ function expectAtOne(stage: Stage, node: number, place: string, value: string | 
 }
 
 export const plainValues: Feature = {
-  tables: ["merkle/", "bucket/", "lives/", "announced/"],
+  tables: ["merkle/", "bucket/", "lives/"],
   steps(stage) {
     const [changed, added] = [stage.places("plain", KEY_COUNT), stage.places("plain", KEY_COUNT)];
     const all = [...changed, ...added];

@@ -100,7 +100,7 @@ export function runRestore(seed: number, restore: Restore): string {
     for (const { node } of images) cluster.crash(node);
     for (const node of removed) cluster.destroy(node);
     for (const { node, image } of images) cluster.machines[node]!.replaceDisk(image);
-    for (const { node } of images) cluster.restart(node, { rejoin: "rebuild" });
+    for (const { node } of images) cluster.restart(node);
     for (const node of fetching) cluster.restart(node);
     if (restore.areQuarantinesFull === true) fillQuarantines(cluster);
     remove(cluster, removed);
@@ -225,7 +225,7 @@ export function runLongOutage(seed: number): string {
     dropAll(cluster, lacking);
     for (const node of returning) cluster.crash(node);
     cluster.world.run(2 * cluster.config.gcDelayMs);
-    for (const node of returning) cluster.restart(node, { rejoin: "rebuild" });
+    for (const node of returning) cluster.restart(node);
     cluster.quiesce(REST_MS_MAX);
     expectReads(cluster, kept, 200);
   });

@@ -103,7 +103,7 @@ describe("those who come back", () => {
     expectAll(cluster, kept);
   });
 
-  test("a node that was down while keys were deleted accepts --rejoin rebuild, and brings nothing back", () => {
+  test("a node that was down while keys were deleted brings nothing back", () => {
     const cluster = formed("rebuilt", { nodes: 4 });
     const kept = fill(cluster, 20);
     fill(cluster, GONE, "gone");
@@ -111,7 +111,7 @@ describe("those who come back", () => {
     cluster.world.run(1000);
     removeAll(cluster, [0, 2, 3]);
     cluster.world.run(2 * GC_DELAY_MS);
-    cluster.restart(1, { rejoin: "rebuild" });
+    cluster.restart(1);
     expectWhole(cluster);
     expectNothingDead(cluster);
     expectGone(cluster);
@@ -154,7 +154,7 @@ describe("those who come back", () => {
     for (const [key, value] of fill(cluster, 20, "later")) kept.set(key, value);
     cluster.crash(2);
     cluster.machines[2]!.replaceDisk(image);
-    cluster.restart(2, { rejoin: "rebuild" });
+    cluster.restart(2);
     expectWhole(cluster);
     cluster.world.run(GC_DELAY_MS);
     expectWhole(cluster);

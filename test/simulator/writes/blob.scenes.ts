@@ -63,10 +63,6 @@ class BlobCluster {
       check(this.cluster.request(0, path).text === value, `${path} has another value`);
   }
 
-  get format(): number {
-    return this.cluster.node(0).inside.store.format;
-  }
-
   sizesOf(...kinds: ("blob" | "table")[]): number[] {
     const { disk } = this.cluster.machines[0]!;
     return kinds.flatMap((kind) => filesOf(disk, kind)).map(({ name }) => disk.sizeOf(name));
@@ -80,13 +76,6 @@ class BlobCluster {
     this.cluster.waitFor("the space returns", () => this.bytes < fullBytes / 4, RETURN_MS_MAX);
     this.expectValues();
   }
-}
-
-function tableVersion1KeepsItsFormat(seed: number): void {
-  const run = new BlobCluster(seed, 1, { tableVersion: "1" });
-  run.put("large", 6);
-  run.maintain("compact");
-  check(run.format === 1, "table version 1 has closed the way back");
 }
 
 function expiredValuesReturnTheirSpace(seed: number): void {
@@ -193,7 +182,6 @@ function aDeletedPrefixReturnsItsSpace(seed: number): void {
 
 export const BLOB_SCENARIOS = [
   aFullDiskRewritesDenseBlobs,
-  tableVersion1KeepsItsFormat,
   expiredValuesReturnTheirSpace,
   spaceReturnsAfterARestart,
   smallBlobsAreJoined,

@@ -14,7 +14,6 @@ import { Prng } from "../../../src/base/prng.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { BlobUses } from "../../../src/storage/blobs/blob-uses.ts";
 import { fileName, parseFileName } from "../../../src/storage/file-names.ts";
-import { BLOB_FORMAT, BLOBS_FROM_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
 import {
   type OpenStore,
@@ -41,11 +40,8 @@ const worldOn = (disk: SimDisk) => {
   return { disk, clock: new StillClock(), random };
 };
 
-async function open(disk: SimDisk, options = OPTIONS): Promise<OpenStore> {
-  const opened = await openStore(worldOn(disk), options);
-  await opened.store.raiseFormat(BLOBS_FROM_FORMAT);
-  return opened;
-}
+const open = (disk: SimDisk, options = OPTIONS): Promise<OpenStore> =>
+  openStore(worldOn(disk), options);
 
 const keyOf = (i: number): string => `key-${String(i).padStart(3, "0")}`;
 /** Every third one is small. */
@@ -117,7 +113,6 @@ test("large values are read as they were written, through compactions and restar
   await first.close();
   const second = await open(disk);
   expect(shown(second)).toEqual(all());
-  expect(second.store.format).toBe(BLOB_FORMAT);
   expect(await second.store.scrub()).toMatchObject({ damaged: 0 });
   await second.close();
 });
@@ -233,21 +228,11 @@ test("a snapshot has the blobs of its tables, and repair keeps them", async () =
   await repaired.close();
 });
 
-test("without a bucket for large values there are no blobs, and the format stays", async () => {
-  const disk = new SimDisk({ seed: "blobs" });
-  const opened = await openStore(worldOn(disk), OPTIONS);
-  await fill(opened);
-  await opened.store.compact();
-  expect(shown(opened)).toEqual(all());
-  expect(blobsOn(disk)).toEqual([]);
-  expect(opened.store.format).toBe(1);
-  await opened.close();
-});
-
 test("a value from a table of before goes into a blob with its next compaction", async () => {
   const disk = new SimDisk({ seed: "blobs" });
-  const before = await openStore(worldOn(disk), OPTIONS);
+  const before = await open(disk, { ...OPTIONS, blobValueBytes: Infinity });
   await fill(before);
+  await before.store.flush();
   await before.close();
   const opened = await open(disk);
   expect(blobsOn(disk)).toEqual([]);

@@ -8,7 +8,6 @@ import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { BlobReader } from "../../../src/storage/blobs/blob-reader.ts";
 import { BlobWriter } from "../../../src/storage/blobs/blob.ts";
 import { createStorageJobs, keepEverything } from "../../../src/storage/jobs.ts";
-import { BLOBS_FROM_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
 import { InlineWorkers } from "../../../src/bun/workers/inline-workers.ts";
 import { openStore, SMALL_OPTIONS } from "../../harness/parts/open-store.ts";
@@ -20,7 +19,7 @@ const OPTIONS = {
   memtableBytes: 20 * CHUNK.length,
   walSegmentBytes: 1 << 20,
   blobValueBytes: CHUNK.length,
-  tableVersion: 1, // every value goes through the memtable; `log-blob.test.ts` has the other case
+  fsync: "os" as const, // every value goes through the memtable; `log-blob.test.ts` has the other case
 };
 
 /** A store whose jobs wait for `resume`. */
@@ -46,7 +45,6 @@ async function openPaused() {
 
 test("chunks wait at two half memtables, small writes do not, and the flush lets the chunks go on", async () => {
   const { store, put, resume } = await openPaused();
-  await store.raiseFormat(BLOBS_FROM_FORMAT);
   let count = 0;
   while (count < 100 && store.admit("chunk") === undefined) await put(count++);
   expect(count).toBe(20);
@@ -60,12 +58,6 @@ test("chunks wait at two half memtables, small writes do not, and the flush lets
   await store.flush();
   expect(store.stats().flushes).toBe(2);
   for (let i = 0; i < count; i++) expect(store.get(utf8(`chunk-${i}`))?.value).toEqual(CHUNK);
-});
-
-test("a store that writes no blobs fills its whole memtable", async () => {
-  const { store, put } = await openPaused();
-  for (let i = 0; i < 15; i++) await put(i);
-  expect(store.stats().frozenMemtables).toBe(0);
 });
 
 test("of a run of incompressible values only the first is compressed whole, and text after it still shrinks", () => {

@@ -86,15 +86,12 @@ test("while no flush ends, the blob stops at the size of a segment, and then chu
   expectValues(store, 0, count);
 });
 
-test.each([{ tableVersion: 1 }, { fsync: "os" }] as const)(
-  "with %j values go through the log",
-  async (changed) => {
-    const { store } = await streamingStore(new SimDisk(), 5, {
-      options: { ...OPTIONS, ...changed },
-    });
-    expect(store.stats().walBytes).toBeGreaterThan(5 * VALUE_BYTES);
-  },
-);
+test("with fsync os values go through the log", async () => {
+  const { store } = await streamingStore(new SimDisk(), 5, {
+    options: { ...OPTIONS, fsync: "os" },
+  });
+  expect(store.stats().walBytes).toBeGreaterThan(5 * VALUE_BYTES);
+});
 
 test("a scan keeps the blob of its memtable, which is removed afterwards", async () => {
   const disk = new SimDisk();
@@ -114,16 +111,12 @@ test("a scan keeps the blob of its memtable, which is removed afterwards", async
   expect(blobsOn(disk)).not.toContain(blob);
 });
 
-test("recovery keeps the blobs that the log refers to, also with table version 1, and no others", async () => {
-  for (const [count, tableVersion] of [
-    [1, 2],
-    [5, 2],
-    [5, 1],
-  ] as const) {
+test("recovery keeps the blobs that the log refers to, and no others", async () => {
+  for (const count of [1, 5]) {
     const before = new SimDisk();
     await streamingStore(before, count);
     const disk = before.powerLoss();
-    const { store } = await openStore(worldOn(disk), { ...OPTIONS, tableVersion });
+    const { store } = await openStore(worldOn(disk), OPTIONS);
     expectValues(store, 0, count);
     expect(blobsOn(disk)).toHaveLength(count === 1 ? 1 : 2);
   }
@@ -211,13 +204,12 @@ test("after a failed sync of the blob the store stops, and the log has no refere
   expect(after.store.get(keyOf(3))).toBeUndefined();
 });
 
-test("references in the log survive a crash before any table has raised the format", async () => {
+test("references in the log survive a crash before the first table", async () => {
   const disk = new SimDisk();
-  const before = await streamingStore(disk, 3, { isFlushing: false, format: 1 });
-  expect([before.store.format, filesOf(disk, "blob").length]).toEqual([1, 1]);
+  await streamingStore(disk, 3, { isFlushing: false });
+  expect(filesOf(disk, "blob")).toHaveLength(1);
   const after = await openStore(worldOn(disk.kill()), OPTIONS);
   for (const index of [0, 1, 2])
     expect(after.store.get(keyOf(index))?.value).toEqual(valueOf(index));
-  expect(after.store.format).toBe(4);
   await after.close();
 });

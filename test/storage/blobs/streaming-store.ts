@@ -5,7 +5,6 @@ import { Prng } from "../../../src/base/prng.ts";
 import type { Workers } from "../../../src/ports/workers.ts";
 import type { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { createStorageJobs, keepEverything } from "../../../src/storage/jobs.ts";
-import { BLOBS_FROM_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import { type StoreOptions, WriteBatch } from "../../../src/storage/store.ts";
 import { InlineWorkers } from "../../../src/bun/workers/inline-workers.ts";
 import { openStore, SMALL_OPTIONS } from "../../harness/parts/open-store.ts";
@@ -40,7 +39,7 @@ export async function settle(): Promise<void> {
 export async function streamingStore(
   disk: SimDisk,
   count: number,
-  { options = OPTIONS, isFlushing = true, format = BLOBS_FROM_FORMAT } = {},
+  { options = OPTIONS, isFlushing = true } = {},
 ) {
   const world = worldOn(disk);
   const jobs = createStorageJobs(zstdCompression, keepEverything);
@@ -52,8 +51,6 @@ export async function streamingStore(
   };
   const opened = await openStore({ ...world, workers }, options);
   const { store } = opened;
-  await store.raiseFormat(format);
-  store.allowBlobsWhen(() => true);
   const put = (index: number) => store.apply(new WriteBatch().put(keyOf(index), valueOf(index)));
   for (let index = 0; index < count; index++) await put(index).then(settle);
   return { ...opened, put };

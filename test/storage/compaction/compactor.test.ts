@@ -9,6 +9,7 @@ import { type StoreOptions, WriteBatch } from "../../../src/storage/store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 import { type OpenStore, openStore, SMALL_OPTIONS } from "../../harness/parts/open-store.ts";
 import { TickingClock } from "../../harness/fakes/ticking-clock.ts";
+import { storeAsFirstVersion } from "../table/first-version.ts";
 import { anUpgradeKeepsDeletions } from "./upgrade.scenes.ts";
 
 const OPTIONS: StoreOptions = {
@@ -172,14 +173,15 @@ test("deletions that turn out to hide nothing are pushed down ever more rarely",
   expect(scene.store.stats().flushes - before).toBeWithin(2, 20);
 });
 
-test("tables of version 1 are upgraded at the rate of the scrub, and not while version 1 is written", async () => {
-  const scene = await Scene.filled({ tableVersion: 1 });
+test("tables of version 1 are upgraded at the rate of the scrub", async () => {
+  const scene = await Scene.filled();
   const oldBytes = (): number =>
     scene.tables.reduce((sum, table) => sum + (table.version === 1 ? table.fileBytes : 0), 0);
   await scene.store.flush();
   await scene.idle(100);
-  expect(scene.tables.every(({ version }) => version === 1)).toBe(true);
   await scene.opened.close();
+  storeAsFirstVersion(scene.disk, scene.opened.directory.identity);
+  expect(scene.tables.every(({ version }) => version === 1)).toBe(true);
   const before = oldBytes();
   await scene.open({ scrubBytesPerSecond: 1000 });
   await scene.idle(100);

@@ -5,7 +5,6 @@
 import { equalBytes, utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { SimWorld } from "../../../src/simulated-world/world.ts";
-import { BLOBS_FROM_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
 import { SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
 import { RANGE_JOBS } from "../../support/range-jobs.ts";
@@ -40,7 +39,6 @@ export function runHotValues(seed: number): string {
     values.set(index, value);
     world.run(prng.between(1, 10));
   };
-  world.runUntil(store.raiseFormat(BLOBS_FROM_FORMAT));
   for (let index = 0; index < RESTING.count; index++) write(index, prng.bytes(RESTING.bytes));
   world.runUntil(store.compact());
   let rewrittenBytes = 0;

@@ -34,7 +34,6 @@ const jobOf = (inputs: readonly TableMetadata[], changes: Partial<MergeJob> = {}
   outputIdCount: 50,
   tableBytesMax: 1 << 20,
   blockBytes: 256,
-  tableVersion: 2,
   isBottommost: false,
   bytesPerSecond: 0,
   blobValueBytes: Infinity,

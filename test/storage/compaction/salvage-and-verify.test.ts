@@ -26,7 +26,7 @@ import { damageOf } from "../../support/disk-damage.ts";
 const PATH = fileName("table", 1);
 
 function salvage(disk: SimDisk, input: TableMetadata): Promise<SalvageResult> {
-  const job = { input, outputId: 2, blockBytes: 4096, tableVersion: 2 };
+  const job = { input, outputId: 2, blockBytes: 4096 };
   return salvageTable({ disk, clock: new StepClock() }, job, zstdCompression);
 }
 

@@ -4,8 +4,9 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { loadManifest } from "../../../src/storage/levels/manifest.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 import { AgedStore } from "../../support/aged-store.ts";
+import { storeAsFirstVersion } from "../table/first-version.ts";
 
-const OPTIONS = { tableVersion: 1, tableBytes: 4096, levelBaseBytes: 16_384, level0Trigger: 1 };
+const OPTIONS = { tableBytes: 4096, levelBaseBytes: 16_384, level0Trigger: 1 };
 
 export function anUpgradeKeepsDeletions(seed: number): void {
   const aged = new AgedStore(`upgrade/${seed}`, OPTIONS);
@@ -20,7 +21,7 @@ export function anUpgradeKeepsDeletions(seed: number): void {
     middle.some(({ deletionCount }) => deletionCount > 0),
     "a middle level has the deletion",
   );
-  aged.restart({ tableVersion: 2 });
+  aged.restart({}, () => storeAsFirstVersion(aged.disk, aged.opened.directory.identity));
   aged.world.run(600_000);
   same(
     levels()

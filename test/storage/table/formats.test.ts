@@ -14,7 +14,7 @@ import { encodeBatch, WriteBatch } from "../../../src/storage/write-batch.ts";
 import { readBytes } from "../../../src/storage/table/table-file.ts";
 import { put, remove, writeTable } from "./support.ts";
 
-test("the worked example of FORMATS.md is what the writer writes", () => {
+test("the worked example of FORMATS.md is the fixture of version 1", () => {
   const disk = new SimDisk();
   const entries = [put("apple", 7, "red"), put("apricot", 8, "orange"), remove("fig", 9)];
   const { fileBytes } = writeTable(disk, 1, entries, {

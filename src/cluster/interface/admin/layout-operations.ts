@@ -34,7 +34,9 @@ import { describeLayout } from "./layout-report.ts";
 import { changeOf, objectionsTo } from "./layout-requests.ts";
 import { spaceObjections } from "./space-objection.ts";
 
-type NodeParts = NodeWith<"id" | "config" | "clock" | "view" | "store" | "cluster" | "logger">;
+type NodeParts = NodeWith<
+  "buckets" | "id" | "config" | "clock" | "view" | "store" | "cluster" | "logger"
+>;
 
 const FOLLOWED_NO_MORE =
   "Cannot follow the change any more: the node stops; the change goes on without it";

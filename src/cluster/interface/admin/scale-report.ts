@@ -17,7 +17,7 @@ import type { OwnLoad } from "../../membership/scale/own-load.ts";
 import { byName } from "./cluster-report.ts";
 import { Imbalance } from "../../local/node/large-partitions.ts";
 
-type NodeParts = NodeWith<"cluster" | "view" | "store" | "clock">;
+type NodeParts = NodeWith<"cluster" | "view" | "store" | "clock" | "buckets">;
 
 /** Generous, because the response of a busy node matters most. */
 const ANSWER_TIMEOUT_MS = 2000;

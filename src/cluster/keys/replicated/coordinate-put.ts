@@ -51,7 +51,7 @@ import {
   awaitRestart,
   awaitReturn,
   fetchColdBlocks,
-  prepareFormat,
+  refuseBlindRemoval,
   turnBackLarge,
 } from "./write-phases.ts";
 
@@ -62,7 +62,7 @@ const PHASES: readonly Phase[] = [
   awaitAdmission,
   awaitRestart,
   awaitReturn,
-  prepareFormat,
+  refuseBlindRemoval,
   askOtherReplicas,
 ];
 

@@ -11,7 +11,6 @@ import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { Coordination } from "./coordination.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import type { MergeTally } from "../../local/replica/merge-gate.ts";
-import { untilStorable } from "../../local/replica/merging-format.ts";
 import { admitted } from "../../local/node/take-state.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { ReplicationPlan } from "./replication-plan.ts";
@@ -74,8 +73,6 @@ export async function importState(shared: Coordination, imported: ImportedState)
   const { clock, store } = shared.node;
   const { record } = imported;
   await admitted(store, isDeletion(record) ? "delete" : "put");
-  const preparing = untilStorable(store, imported.place.bucket.name, record);
-  if (preparing !== undefined) await preparing;
   const isLong = valueBytesOf(record) > LONG_STATE_BYTES;
   if (isLong) await clock.sleep(0);
   const encoded = encodeState(record);

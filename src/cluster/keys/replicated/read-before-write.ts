@@ -14,7 +14,6 @@ import { isReadAlready } from "./forwarding-replica.ts";
 import { gatherQuorum } from "./coordinate-get.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { type PendingWrite, inTime } from "../request/pending-write.ts";
-import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { isRefusal, isSuspectState } from "../../local/replica/replica-rules.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
@@ -42,13 +41,12 @@ export class ReadBeforeWrite {
   #lacksDots(write: PendingWrite): boolean {
     const { request, place } = write;
     if (request.session === "" && request.context === "") return false;
-    const { store } = this.#node;
     const { tokens } = this.#node.data;
     const seen = this.#seenBefore(write);
-    // A memo records the totals of the counters that a write removes (`causality/memos.ts`). If the key may have
-    // counters, the local replica therefore has to hold everything that the context covers.
-    const hasCounts = store.format >= MERGING_FORMAT && request.context !== "";
-    const counts = hasCounts ? tokens.decode(place.fingerprint, request.context).entries : [];
+    // A memo records the totals of the counters that a write removes (`causality/memos.ts`). Any version that the
+    // local replica lacks may be a counter, so it has to hold everything that the context covers.
+    const { context } = request;
+    const counts = context === "" ? [] : tokens.decode(place.fingerprint, context).entries;
     const dots = [...seen, ...counts];
     return dots.length > 0 && !satisfies(this.#held(place), dots);
   }

@@ -20,7 +20,6 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import { admitted } from "../../local/node/take-state.ts";
 import type { Claim } from "../../local/replica/claims.ts";
 import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
-import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { receiptKeyOf } from "../../local/replica/rival-writes.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import { overloaded, unavailable } from "../request/errors.ts";
@@ -28,7 +27,6 @@ import { type PendingWrite, inTime, needsOneCoordinator } from "../request/pendi
 import type { FallbackActor } from "./fallback-actor.ts";
 import type { ReadBeforeWrite } from "./read-before-write.ts";
 import { isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
-import { untilFormatFor } from "../../local/buckets/grouped-format.ts";
 
 /** What all writes of one coordinator share. */
 interface Coordinator {
@@ -104,17 +102,12 @@ export function awaitReturn({ node }: Coordinator, write: PendingWrite): Wait {
   return bounded(node, node.cluster.aside.untilReturned(node.id), write);
 }
 
-/** Raises the store's format. A fallback node cannot remove parts of a CRDT, because it does not know the state. */
-export function prepareFormat({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
+/** A fallback node cannot remove parts of a CRDT, because it does not know the state. */
+export function refuseBlindRemoval(_: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
   const { kind, value, consistency } = write.request;
-  const { bucket } = write.place;
-  const { store } = node;
-  const isPatch = kind === "patch";
-  if (isPatch && !set.hasSelf && takesAway(decodeChange(value)))
+  if (kind === "patch" && !set.hasSelf && takesAway(decodeChange(value)))
     throw unavailable("write", 0, consistency.w);
-  if (bucket.hasGroups) return bounded(node, untilFormatFor(store, bucket.name), write);
-  if (!isPatch || store.format >= MERGING_FORMAT) return undefined;
-  return bounded(node, store.raiseFormat(MERGING_FORMAT), write);
+  return undefined;
 }
 
 /** Other replicas may know an earlier attempt of the write, or a state on which it depends. */

@@ -20,7 +20,6 @@ import { type StoreRead, WriteBatch, type WritePurpose } from "../../../storage/
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { admitted, recordIn } from "../../local/node/take-state.ts";
-import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { notOwner } from "../../local/replica/replica-rules.ts";
 import { asCorruption, decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { SharedBatch, SharedBatches } from "../../local/replica/shared-batch.ts";
@@ -77,17 +76,9 @@ export class StrongCopy {
     );
   }
 
-  /**
-   * Waits until the store admits writes, and raises its format so that versions without strong keys refuse it. Throws
-   * `overloaded` and `disk-full`.
-   */
+  /** Waits until the store admits writes. Throws `overloaded` and `disk-full`. */
   whenPrepared(purpose: WritePurpose): Promise<void> | undefined {
-    return admitted(this.node.store, purpose)?.then(() => this.whenRaised()) ?? this.whenRaised();
-  }
-
-  private whenRaised(): Promise<void> | undefined {
-    const { store } = this.node;
-    return store.format < MERGING_FORMAT ? store.raiseFormat(MERGING_FORMAT) : undefined;
+    return admitted(this.node.store, purpose);
   }
 
   /** Throws `CorruptionError` if the key is lost. A record without a version of the key's timeline counts as absent. */

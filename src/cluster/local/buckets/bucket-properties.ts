@@ -42,11 +42,10 @@ import {
 } from "./bucket-limits.ts";
 import { type BucketIndex, BucketTable } from "./bucket-table.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
-import { CHUNK_FORMAT, bucketOfChunks, chunkBucketOf, takesChunks } from "./chunk-bucket.ts";
+import { bucketOfChunks, chunkBucketOf } from "./chunk-bucket.ts";
 import { AUTOMATICALLY_STRONG, explicitAfter, isKindChosen } from "./kind-choice.ts";
 import { checkProperties } from "./property-rules.ts";
 import { type BucketKind, kindOf } from "../../../quorum/bucket-kind.ts";
-import { GROUPED_FORMAT, needsGroupedFormat } from "./grouped-format.ts";
 import { GROUPED_SUFFIX } from "../../../base/bucket-name.ts";
 
 export const BUCKETS = new OwnTable("bucket/", { afterDamage: "rewritten", afterRestore: "kept" });
@@ -78,6 +77,8 @@ export interface Bucket {
 
 /** A key with its bucket and partition. */
 export type KeyPlace = KeyAddress<Bucket>;
+
+const isGrouped = ({ name }: BucketEntry): boolean => name.endsWith(GROUPED_SUFFIX);
 
 export class Buckets {
   /** Only this class changes it. */
@@ -129,6 +130,12 @@ export class Buckets {
   /** Whether damage may have destroyed entries that are not in memory either. */
   get isDamaged(): boolean {
     return this.isIncomplete || this.damaged.size > 0;
+  }
+
+  /** False if no key of a grouped bucket can exist. A deleted one may have left keys, and a full list omits names. */
+  get mayHaveGroups(): boolean {
+    if (this.isDamaged || this.entries.size >= LISTED_BUCKETS_MAX) return true;
+    return this.table.where(isGrouped).size > 0;
   }
 
   /**
@@ -296,7 +303,7 @@ export class Buckets {
     properties: Partial<BucketProperties>,
     stamp?: BucketStamp,
   ): Promise<BucketEntry> {
-    const [entry] = await this.write(() => [this.entryAfterSet(name, mode, properties, stamp)]);
+    const [entry] = await this.write([this.entryAfterSet(name, mode, properties, stamp)]);
     return entry;
   }
 
@@ -347,7 +354,7 @@ export class Buckets {
 
   /** @param keepsCopies keeps its n, which the layouts determine */
   async delete(name: string, keepsCopies = false): Promise<BucketEntry> {
-    const [entry] = await this.write(() => [this.entryAfterDelete(name, keepsCopies)]);
+    const [entry] = await this.write([this.entryAfterDelete(name, keepsCopies)]);
     return entry;
   }
 
@@ -369,10 +376,8 @@ export class Buckets {
   /** Records that the bucket has replication factor `n` since that layout version. Settles when that is on disk. */
   async adoptCopies(name: string, n: number, since: number): Promise<void> {
     const first = { ...FIRST_STAMP, name, explicit: {}, isDeleted: false, copiesSince: 0 };
-    await this.write(() => {
-      const known = this.entries.get(name) ?? first;
-      return known.copiesSince < since ? [withCopies(known, n, since)] : [];
-    });
+    const known = this.entries.get(name) ?? first;
+    await this.write(known.copiesSince < since ? [withCopies(known, n, since)] : []);
   }
 
   /** A stamp later than the bucket's known entry, however far ahead the clock of that entry was. */
@@ -384,7 +389,7 @@ export class Buckets {
 
   /** Adopts the entries that are later than the local ones. Settles when they are durable. */
   async merge(entries: readonly BucketEntry[]): Promise<void> {
-    await this.write(() => this.newsAmong(entries));
+    await this.write(this.newsAmong(entries));
   }
 
   private newsAmong(entries: readonly BucketEntry[]): readonly BucketEntry[] {
@@ -402,36 +407,21 @@ export class Buckets {
    * Settles when they are on disk.
    */
   async rewrite(): Promise<void> {
-    await this.write(() => this.all());
+    await this.write(this.all());
     this.isIncomplete = false;
     this.damaged.clear();
-  }
-
-  /** Returns `undefined` if the store's format allows these entries. */
-  prepareFormat(entries: readonly BucketEntry[]): Promise<void> | undefined {
-    const { store } = this;
-    if (entries.some(({ name }) => needsGroupedFormat(store, name)))
-      return store.raiseFormat(GROUPED_FORMAT);
-    // Versions without chunks would get their replication factor wrong, so the new format makes them refuse the store.
-    return store.format < CHUNK_FORMAT && entries.some(takesChunks)
-      ? store.raiseFormat(CHUNK_FORMAT)
-      : undefined;
   }
 
   /**
    * The entries are visible at once, and are rolled back if the disk rejects them.
    *
-   * Invariant: entries are derived from the table and stored in one step, so no concurrent change is lost. After a wait
-   * for a newer format, they are therefore derived again.
+   * Callers derive them from the table in the same turn, so no concurrent change is lost.
    */
   private async write<const Entries extends readonly BucketEntry[]>(
-    derive: () => Entries,
+    entries: Entries,
   ): Promise<Entries> {
     const { store } = this;
-    const entries = derive();
     if (entries.length === 0) return entries;
-    const preparing = this.prepareFormat(entries);
-    if (preparing !== undefined) return preparing.then(() => this.write(derive));
     const batch = new WriteBatch();
     for (const entry of entries) batch.put(BUCKETS.key(entry.name), encodeEntry(entry));
     const durable = store.apply(batch);

@@ -6,8 +6,6 @@
 import { WHOLE_VALUE_BYTES_MAX } from "../../../quorum/whole-value.ts";
 import type { BucketEntry } from "./bucket-entry.ts";
 
-/** Of `CONTENT_FORMAT` in `storage/levels/manifest-edit.ts`. */
-export const CHUNK_FORMAT = 3;
 const MARK = "~";
 const MARK_CODE = MARK.charCodeAt(0);
 const BUCKET_AT = 2;

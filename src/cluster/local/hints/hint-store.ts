@@ -50,9 +50,6 @@ import { NeedsRepair } from "./hint-needs-repair.ts";
 import type { SideEntry } from "../../peers/peer-messages.ts";
 import type { OwnTable } from "../keyspace/own-table.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
-import { untilStorable } from "../replica/merging-format.ts";
-import { expectFormatFor } from "../buckets/grouped-format.ts";
-import { bucketNameOf } from "../../../ring/partition.ts";
 
 /** The limit for all targets together. Further hints are refused. */
 export const HINTS_BYTES_MAX = 2 * 1024 * 1024 * 1024;
@@ -163,7 +160,6 @@ export class HintStore {
     record: Uint8Array,
     side: SideEntry | undefined,
   ): "added" | "refused" {
-    expectFormatFor(this.store, bucketNameOf(internalKey));
     decodeRecord(record);
     const nowMs = this.clock.wallMs();
     const incoming = { storedAtMs: nowMs, sides: side === undefined ? [] : [side], record };
@@ -282,8 +278,6 @@ export class HintStore {
     record: Uint8Array,
     side: SideEntry | undefined,
   ): Promise<void> {
-    const preparing = untilStorable(this.store, bucketNameOf(internalKey), record);
-    if (preparing !== undefined) await preparing;
     const fetching = this.store.whenCached(hintKey(target, internalKey));
     if (fetching !== undefined) await fetching;
     const batch = new WriteBatch();

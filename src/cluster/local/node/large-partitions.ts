@@ -20,7 +20,6 @@ import { bucketNameOf, bucketPrefix, internalPrefixBytes } from "../../../ring/p
 import type { Store } from "../../../storage/store.ts";
 import { hear, survey } from "../../peers/topics.ts";
 import { NAME_BYTES_MAX } from "../buckets/bucket-entry.ts";
-import { GROUPED_FORMAT } from "../buckets/grouped-format.ts";
 import type { NodeWith } from "./local-node.ts";
 import { boundsIn } from "../keyspace/partition-scan.ts";
 
@@ -87,7 +86,7 @@ function mainGroupIn(store: Store, partition: number): Pick<LargePartition, "buc
   return most?.[0] ?? { bucket: "", group: EMPTY_BYTES };
 }
 
-type NodeParts = NodeWith<"store" | "view" | "clock" | "cluster">;
+type NodeParts = NodeWith<"store" | "view" | "clock" | "cluster" | "buckets">;
 
 const RUNNING_SURVEYS = new WeakMap<Store, Promise<Imbalance>>();
 
@@ -102,12 +101,12 @@ export class Imbalance {
       this.#excessBytes.set(partition, Math.max(excessBytes, this.excessIn(partition)));
   }
 
-  /** Concurrent callers share one survey, and a cluster that has never had a grouped bucket needs none. */
+  /** Concurrent callers share one survey, and a cluster without a grouped bucket needs none. */
   static async of(node: NodeParts): Promise<Imbalance> {
     const { store } = node;
     const begin = (): Promise<Imbalance> =>
       Imbalance.#survey(node).finally(() => RUNNING_SURVEYS.delete(store));
-    return store.format >= GROUPED_FORMAT
+    return node.buckets.mayHaveGroups
       ? RUNNING_SURVEYS.getOrInsertComputed(store, begin)
       : new Imbalance();
   }

@@ -33,7 +33,6 @@ import type { LocalBuckets } from "./local-buckets.ts";
 import type { NodeConfig, NodeDirectory } from "./node-config.ts";
 import type { NodeParameters } from "./node-parameters.ts";
 import { ReplicaState } from "./replica-state.ts";
-import { GROUPED_FORMAT } from "../buckets/grouped-format.ts";
 
 interface Parts {
   readonly config: NodeConfig;
@@ -77,6 +76,7 @@ export class LocalData {
   readonly #store: Store;
   readonly #directory: NodeDirectory;
   readonly #views: ViewHolder;
+  readonly #buckets: LocalBuckets;
 
   constructor(parts: Parts) {
     const { config, clock, logger, store, peers, time, buckets } = parts;
@@ -87,6 +87,7 @@ export class LocalData {
     this.#store = store;
     this.#directory = directory;
     this.#views = views;
+    this.#buckets = parts.buckets;
     this.originId = originIdOf(directory.identity);
     this.tokens = new ContextTokens(clusterId, clusterSecret);
     this.answers = new KeyAnswers(this.tokens, time.trusted);
@@ -145,7 +146,7 @@ export class LocalData {
     const { hints } = this;
     const keys = await this.keyCount.in(
       partitionsOwned(this.#views.view),
-      this.#store.format >= GROUPED_FORMAT,
+      this.#buckets.mayHaveGroups,
     );
     const { tableBytes, walBytes } = this.#store.stats();
     return {

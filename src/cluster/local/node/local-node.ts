@@ -107,7 +107,6 @@ export class LocalNode {
     const newStamp = () => ({ hlc: this.tick(), node: this.id });
     this.buckets = new LocalBuckets(this, views, newStamp, () => this.#bucketsChanged());
     this.cluster = new KnownCluster(this, views);
-    store.allowBlobsWhen(() => true);
     warnOfMangledName(this.buckets, this.events, logger);
     this.data = new LocalData(this);
     this.work = new NodeWork(this, parts.stages);

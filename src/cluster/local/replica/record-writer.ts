@@ -23,7 +23,6 @@ import type { ViewHolder } from "../view/view-holder.ts";
 import type { SideEntry } from "../../peers/peer-messages.ts";
 import type { StoredSide } from "./rival-writes.ts";
 import type { WriteStamps } from "./write-stamps.ts";
-import { expectFormatFor } from "../buckets/grouped-format.ts";
 
 /** Is notified of every change of a record before it is applied. */
 export interface RecordObserver {
@@ -122,7 +121,6 @@ export class RecordWriter {
 
   /** Adds one record to a batch for `apply`. */
   put(batch: WriteBatch, place: KeyPlace, before: Uint8Array | undefined, after: Uint8Array): void {
-    if (place.bucket.hasGroups) expectFormatFor(this.store, place.bucket.name);
     batch.put(place.internalKey, after);
     this.tell(batch, place, before, after);
     this.list(batch, place.bucket);

@@ -59,7 +59,6 @@ import { encodeState } from "./join-states.ts";
 import type { KeyAnswer, KeyAnswers } from "./key-state.ts";
 import type { MergeGate, MergeOptions } from "./merge-gate.ts";
 import type { SideEntry } from "../../peers/peer-messages.ts";
-import { expectStorable, untilStorable } from "./merging-format.ts";
 import type { ReplicaName } from "./replica-name.ts";
 import { decideChange } from "./change-decision.ts";
 import { TurnWork } from "../../../redis/limits/turn-work.ts";
@@ -72,7 +71,6 @@ import {
   fromTheFuture,
   newestTick,
   notAsExpected,
-  notOwner,
   ownedRecord,
   recallStored,
   refuseOversized,
@@ -425,26 +423,11 @@ export class Replica {
     options: MergeOptions = PLAIN_MERGE,
     shared?: SharedBatch,
   ): Promise<void> | undefined {
-    const preparing = untilStorable(this.store, place.bucket.name, incoming);
-    if (preparing !== undefined) return this.mergeLate(preparing, place, incoming, options);
     try {
       return this.mergeUnverified(place, incoming, options, shared);
     } catch (thrown) {
       return this.consider(thrown, place, incoming, options);
     }
-  }
-
-  /** While the format was being raised, the key may have moved to other nodes and been dropped here. */
-  private async mergeLate(
-    preparing: Promise<void>,
-    place: KeyPlace,
-    incoming: Record,
-    options: MergeOptions,
-  ): Promise<void> {
-    await preparing;
-    const { view } = this.writer.views;
-    if (!view.holdersOf(place).includes(view.self)) throw notOwner(view, place);
-    await this.merge(place, incoming, options);
   }
 
   /**
@@ -457,8 +440,6 @@ export class Replica {
     incoming: Record,
     options: MergeOptions,
   ): Promise<{ readonly durable: Promise<void> | undefined }> {
-    const preparing = untilStorable(this.store, place.bucket.name, incoming);
-    if (preparing !== undefined) await preparing;
     try {
       return { durable: this.mergeUnverified(place, incoming, options) };
     } catch (thrown) {
@@ -500,7 +481,6 @@ export class Replica {
    * no `await` in between. Throws as `merge` does, and `suspect-state` if `merge` would ask the other replicas.
    */
   join(place: KeyPlace, incoming: Record, options: MergeOptions): JoinedState {
-    expectStorable(this.store, place.bucket.name, incoming);
     this.witness(incoming, options.isFromPeer === true);
     const stored = this.storedFor(place, options);
     const { encoded, side } = options;

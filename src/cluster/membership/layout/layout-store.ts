@@ -1,7 +1,13 @@
 /** The layout state on this node's disk. */
 import { type Field, message } from "../../../base/encoding/message-table.ts";
 import { LayoutState } from "../../../ring/layout-state.ts";
-import { WriteBatch, type Store } from "../../../storage/store.ts";
+import {
+  type LogOwner,
+  WriteBatch,
+  type Store,
+  type StorePorts,
+  peek,
+} from "../../../storage/store.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
 
@@ -18,6 +24,12 @@ const FORMAT = message(layouts);
 /** `undefined` for a node that has none yet; throws `CorruptionError` where it cannot be read. */
 export function storedLayouts(store: Store): LayoutState | undefined {
   return ownEntry(store, LAYOUT.start, FORMAT);
+}
+
+/** The same from a store that is not open. Throws as `peek` does, and `DecodeError`. */
+export function peekLayouts(ports: StorePorts, owner: LogOwner): LayoutState | undefined {
+  const stored = peek(ports, owner, LAYOUT.start);
+  return stored && FORMAT.decode(stored);
 }
 
 /** Resolves when the state is durable. */

@@ -35,7 +35,9 @@ import {
 } from "./bucket-bytes.ts";
 import { type DiskUse, OUTAGE_REPORT, diskUseOf } from "./removal-conditions.ts";
 
-export type EstimatingNode = NodeWith<"view" | "store" | "cluster" | "clock" | "logger">;
+export type EstimatingNode = NodeWith<
+  "view" | "store" | "cluster" | "clock" | "logger" | "buckets"
+>;
 
 const REPORT_TIMEOUT_MS = 1000;
 /** A `RecentCount` is used for this long, unless the stored bytes change by more than the share. */

@@ -24,7 +24,6 @@ import { moveReminder } from "../../local/keyspace/expiry-index.ts";
 import { boundsIn } from "../../local/keyspace/partition-scan.ts";
 import { dueByMs } from "../../local/node/expiry-events.ts";
 import { admitted } from "../../local/node/take-state.ts";
-import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { fromTheFuture } from "../../local/replica/replica-rules.ts";
 import type { ScannedEntry } from "../../peers/peer-messages.ts";
 import { RecordPage, type TreeId } from "../../repair/anti-entropy/exchange-codec.ts";
@@ -32,8 +31,6 @@ import type { ExchangeSide } from "../../repair/anti-entropy/exchange-side.ts";
 import { holdsTree } from "../../repair/anti-entropy/held-trees.ts";
 import type { ShipPage } from "./ship-messages.ts";
 import type { TableSummary, UnpackTask } from "./unpack-pages.ts";
-import { untilFormatFor } from "../../local/buckets/grouped-format.ts";
-import { bucketNameOf } from "../../../ring/partition.ts";
 
 const isLww = ({ explicit }: BucketEntry): boolean => explicit.conflicts === "lww";
 const hasEvents = ({ explicit }: BucketEntry): boolean => explicit.expiryEvents === true;
@@ -101,9 +98,6 @@ export class ShippedTable implements Installer {
       this.#pending.fill<UnpackTask, TableSummary>("unpack", bounds, this.#task(from)),
     );
     this.#note = note;
-    if (this.#summary.hasPieces) await store.raiseFormat(MERGING_FORMAT);
-    for (const at of this.#summary.bucketStarts)
-      await untilFormatFor(store, bucketNameOf(this.#pending.entries.keyAt(at)));
     await this.#indexExpiries();
     try {
       await work.transfers.timed(this.#pending.install(this));

@@ -10,7 +10,7 @@ import { HutchError, attempt } from "../../../base/errors.ts";
 import type { Actor } from "../../../causality/actor.ts";
 import { trimmableAtMs } from "../../../causality/expired.ts";
 import { maxHlc } from "../../../causality/lww.ts";
-import { hasPieces, siblingCount } from "../../../causality/pieces.ts";
+import { siblingCount } from "../../../causality/pieces.ts";
 import { newestDot } from "../../../causality/provenance.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { deathOf, expiryOf } from "../../../causality/retention.ts";
@@ -54,7 +54,6 @@ export interface TableSummary {
   /** The earliest time at which a record has no live value left. */
   diedAtMs: number;
   newestHlc: number;
-  hasPieces: boolean;
 }
 
 /** Throws `bad-request` for a malformed page. */
@@ -88,7 +87,6 @@ class Unpacking {
       reminders: [],
       diedAtMs: Infinity,
       newestHlc: 0,
-      hasPieces: false,
     };
   }
 
@@ -129,7 +127,6 @@ class Unpacking {
     if (bucket !== this.#bucket) summary.bucketStarts.push(this.#filler.count);
     this.#bucket = bucket;
     summary.newestHlc = Math.max(summary.newestHlc, newestHlcOf(record));
-    summary.hasPieces ||= hasPieces(record);
   }
 
   #hash(key: Uint8Array, encoded: Uint8Array): void {

@@ -32,8 +32,6 @@ const WARNING_NAMES_MAX = 50;
 export async function recoverBucketsAtStart(node: LocalNode): Promise<void> {
   const { buckets, logger } = node;
   const { state } = node.data;
-  // A manifest that was rebuilt does not know of grouped buckets.
-  await buckets.prepareFormat(buckets.all());
   const isAlone = node.view.planned.size <= 1;
   // In a cluster the healer rebuilds a damaged table.
   if (buckets.isDamaged ? !isAlone : !state.hasStartedFromCopy) return;

@@ -28,7 +28,6 @@ import { holdsRecords } from "../listing/local-content.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { ask, isExpected, survey } from "../../peers/topics.ts";
 import { continuesTimeline } from "../../keys/strong/continues-timeline.ts";
-import { untilFormatFor } from "../../local/buckets/grouped-format.ts";
 
 const STEP_TIMEOUT_MS = 2000;
 /** The first node is fenced two steps before the next message reaches it. */
@@ -181,8 +180,6 @@ export class KindVoter {
   async #raise(attempt: Attempt): Promise<Verdict> {
     const { fences } = this.#node.buckets;
     const { writes } = this.#node.work;
-    // The vote holds the entry, which is then adopted without a wait.
-    await untilFormatFor(this.#node.store, attempt.bucket);
     await this.waitForTurn(() => fences.canRaise(attempt.bucket));
     if (!fences.canRaise(attempt.bucket) || this.#isStopped) return "no";
     this.#expireAfter(fences.raise(attempt), FENCE_LEASE_MS);

@@ -45,7 +45,6 @@ import type {
 } from "../../../administration/restore.ts";
 import { type Floors, mayHaveDeleted } from "../../local/buckets/bucket-floors.ts";
 import type { Bucket, KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import { CHUNK_FORMAT } from "../../local/buckets/chunk-bucket.ts";
 import type { Quota } from "../sizes/quota.ts";
 import type { BucketAdmin } from "../bucket-changes/bucket-admin.ts";
 import type { FloorExchange } from "../../local/node/floor-exchange.ts";
@@ -159,9 +158,6 @@ export class KeyRestore {
     body: AsyncIterable<Uint8Array>,
     uploads: LargeUpload[],
   ): Promise<LargeValue> {
-    const { store } = this.#node;
-    // The limit of the bucket may be low, so its properties have not raised the format.
-    if (store.format < CHUNK_FORMAT) await store.raiseFormat(CHUNK_FORMAT);
     const upload = new LargeUpload(this.#parts.chunkWrites, bucket, key, CHUNK_BYTES);
     uploads.push(upload);
     return upload.store(body);

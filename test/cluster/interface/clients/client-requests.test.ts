@@ -24,10 +24,6 @@ class SlowSync implements Store {
   onRollback(listener) {
     this.store.onRollback(listener);
   }
-  allowBlobsWhen(isAllowed) {
-    this.store.allowBlobsWhen(isAllowed);
-  }
-
   commitAfter(endOfTurn) {
     this.store.commitAfter(endOfTurn);
   }

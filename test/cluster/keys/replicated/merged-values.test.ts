@@ -4,7 +4,6 @@
  *   - every increment counts once, through whichever nodes and on whichever side of a partition it comes
  *   - a removal takes away what it has seen, and nothing that was added beside it
  *   - a value that was written whole is a sibling, which a PUT or DELETE settles
- *   - nobody who would take the records for damage is given one
  */
 import { describe, expect, test } from "bun:test";
 import { WAKING_MS } from "../../../../src/cluster/local/replica/claims.ts";
@@ -138,6 +137,21 @@ describe("beside values that were written whole", () => {
     for (const node of [a, b, c]) expect(node.values("k", { level: "ALL" })).toEqual(["3"]);
   });
 
+  test("a deletion takes all that its context covers, also on an owner that has never held a count", () => {
+    const [a, b, c] = start(3);
+    const isLost = (from, to) => (sent) =>
+      sent.from === from && sent.to === to && sent.request.kind === "merge" ? "lost" : undefined;
+    cluster.intercept = isLost(a, c);
+    patched(a, { increment: 7 });
+    const { context } = a.get("k", { level: "ONE" });
+    cluster.intercept = isLost(c, a);
+    c.delete("k", { context });
+    cluster.intercept = isLost(a, c);
+    expect(patched(a, { increment: 3 })).toEqual(["10"]);
+    cluster.intercept = undefined;
+    for (const node of [a, b, c]) expect(node.values("k", { level: "ALL" })).toEqual(["3"]);
+  });
+
   test("a PUT is a sibling, a change is refused until it is settled, and the counts stay settled", () => {
     const [a, b, c, d, e] = start(5);
     patched(a, { increment: 5 });
@@ -204,20 +218,4 @@ test("where all owners are away others count and add for them, and take nothing 
   expect(codeOf(() => d.patch("k", { delete: ["tea"] }))).toBe("unavailable");
   cluster.up(a, b, c);
   expect(b.values("k", { level: "ALL" })).toEqual(['{"tea":5}']);
-});
-
-describe("programs from before merged values", () => {
-  test("refuse the data directories of all who hold one, also as a hint", () => {
-    const [a, b, c, d, e] = start(5);
-    cluster.down(c);
-    patched(a, { increment: 1 });
-    cluster.pass(100);
-    const formatOf = ({ store }) => store.format;
-    expect([a, b, d, e].map(formatOf)).toEqual([2, 2, 2, 1]);
-    cluster.up(c);
-    cluster.pass(1000);
-    expect(formatOf(c)).toBe(2);
-    c.restart();
-    expect(formatOf(c)).toBe(2);
-  });
 });

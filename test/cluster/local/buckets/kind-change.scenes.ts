@@ -15,22 +15,25 @@ const CACHE = { cache: { bytesMax: 64 * 1024 } };
 const LARGE = { valueBytesMax: 32 * 1024 * 1024 };
 /** The properties before and after; `undefined` for a bucket that is new, or that is deleted. */
 type Change = readonly [from: object | undefined, to: object | undefined];
+/** Without a choice of kind, a Redis write may make the empty bucket strong right after the change. */
+const ORDINARY = { strong: false };
+
 export const CHANGES: readonly Change[] = [
   [undefined, { strong: true }],
   [undefined, CACHE],
   [{ ttl: 3600 }, { strong: true, n: 2 }],
-  [{ strong: true }, {}],
+  [{ strong: true }, ORDINARY],
   [{ strong: true }, { strong: true, n: 2 }],
   [{ strong: true }, CACHE],
   [{ strong: true }, undefined],
-  [CACHE, {}],
+  [CACHE, ORDINARY],
   [CACHE, { strong: true }],
   [CACHE, undefined],
   [LARGE, CACHE],
   [LARGE, undefined],
-  [LARGE, {}],
+  [LARGE, ORDINARY],
   [{}, { conflicts: "lww" }],
-  [{ conflicts: "lww" }, {}],
+  [{ conflicts: "lww" }, ORDINARY],
   [{ ttl: 3600 }, undefined],
 ];
 export const FAULTS = ["none", "cut", "proposer dies", "voter dies", "cut before"] as const;

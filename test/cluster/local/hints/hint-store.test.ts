@@ -15,7 +15,6 @@ import {
 import { HintStore } from "../../../../src/cluster/local/hints/hint-store.ts";
 import { retainEntries } from "../../../../src/causality/retention.ts";
 import { silentLogger } from "../../../../src/ports/logger.ts";
-import { BLOBS_FROM_FORMAT } from "../../../../src/storage/levels/manifest-edit.ts";
 import { WriteBatch, type Store } from "../../../../src/storage/store.ts";
 import { arbitraryRecord } from "../../../support/models/arbitrary-record.ts";
 import { damageOf } from "../../../support/disk-damage.ts";
@@ -343,7 +342,6 @@ test("a sweep that has missed a hint whose removal is rolled back keeps its age"
 test("a page reads nothing behind the hints of its target, be it large or damaged", async () => {
   const world = await HintWorld.start();
   const { store } = world.opened;
-  await store.raiseFormat(BLOBS_FROM_FORMAT);
   await world.hints.add(D, keyOf("k"), stateOf("v"), undefined);
   // Partition 0 begins where the hints end.
   const behind = new Uint8Array([0, 0, ...utf8("demo\0large")]);

@@ -15,7 +15,6 @@ import {
 } from "../../../../src/causality/record.ts";
 import { encodeState } from "../../../../src/cluster/local/replica/join-states.ts";
 import type { MergeOptions } from "../../../../src/cluster/local/replica/merge-gate.ts";
-import { MERGING_FORMAT } from "../../../../src/cluster/local/replica/merging-format.ts";
 import { makeLocalNode } from "../../../harness/parts/local-node.ts";
 import { encodeRemembered } from "../../../../src/cluster/local/replica/idempotency.ts";
 import { PUT } from "../../../harness/parts/one-node.ts";
@@ -69,7 +68,7 @@ function joined(
 ) {
   const { store } = node;
   const { replica } = node.data;
-  Object.assign(store, { format: MERGING_FORMAT, get: () => undefined });
+  Object.assign(store, { get: () => undefined });
   const bucket = node.buckets.get("b");
   const place = node.buckets.placeOf(
     { ...bucket, properties: { ...bucket.properties, conflicts } },

@@ -3,13 +3,11 @@ import { describe, expect, test } from "bun:test";
 import { CorruptionError, HutchError } from "../../../../src/base/errors.ts";
 import { hex, utf8 } from "../../../../src/base/bytes.ts";
 import { joinActor } from "../../../../src/causality/actor.ts";
-import { plainValue } from "../../../../src/causality/payload.ts";
 import { ManyMerge } from "../../../../src/cluster/repair/anti-entropy/merge-many.ts";
 import { Restorer } from "../../../../src/cluster/repair/healing/restorer.ts";
 import { Handover } from "../../../../src/cluster/membership/layout/handover.ts";
 import { LayoutManager } from "../../../../src/cluster/membership/layout/layout-manager.ts";
 import { encodeState } from "../../../../src/cluster/local/replica/join-states.ts";
-import { Replica } from "../../../../src/cluster/local/replica/replica.ts";
 import { ClusterView } from "../../../../src/cluster/local/view/cluster-view.ts";
 import { ViewHolder } from "../../../../src/cluster/local/view/view-holder.ts";
 import { assignLayout } from "../../../../src/ring/assignment.ts";
@@ -59,7 +57,6 @@ test("damage that it meets is reported, so that it does not wait until somebody 
     whenPageCached: () => undefined,
     onRollback: () => undefined,
     commitAfter: () => undefined,
-    allowBlobsWhen: () => undefined,
     ingestion: { whenVisible: () => undefined, isPending: () => false },
     ranges: { bytesIn: () => 0 },
     reportDamage: (thrown: unknown) => reported.push(thrown),
@@ -155,22 +152,6 @@ describe("nothing is stored behind the drop of a partition", () => {
     const entries = [{ key, record: RECORD }];
     const { unsettled } = await new ManyMerge(node, entries, options).run();
     expect([merged, unsettled]).toEqual(isDropped ? [[], [0]] : [[key], []]);
-  });
-
-  test("a value that merges, while the disk is prepared for the first one", async () => {
-    const { node, place } = owner();
-    const { store } = node;
-    const { views } = node.cluster;
-    const prepared = Promise.withResolvers<void>();
-    Object.assign(store, { format: 1, raiseFormat: () => prepared.promise });
-    const values = [{ counter: 1, payload: { ...plainValue(1, utf8("x")), piece: "part" } }];
-    const state = [{ actor: joinActor(SELF, 1), counterMax: 1, values }];
-    const merging = Replica.prototype.merge.call(node.data.replica, place, state as never);
-    const members = views.view.layout.members.filter(({ id }) => id !== SELF);
-    const without = LayoutState.first(assignLayout({ version: 2, q: 16, n: 3, members }));
-    views.view = new ClusterView(without, SELF, new Map());
-    prepared.resolve();
-    await expect(merging).rejects.toMatchObject({ code: "not-owner" });
   });
 
   test.each([false, true])("a state that damage has left (dropped: %p)", async (isDropped) => {

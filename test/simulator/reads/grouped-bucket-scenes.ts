@@ -1,12 +1,11 @@
-/** No older node meets a key of a grouped bucket. */
+/** The names and properties of grouped buckets. */
 import { deepStrictEqual as same } from "node:assert";
-import { bytesOf, stateOf } from "../../harness/parts/scan-cluster.ts";
 import { ScriptedCluster } from "../../support/scripted-cluster.ts";
 
 const BUCKET = "orders:grouped";
 
-export const GROUPED_FORMAT_SCENES = {
-  "concurrent changes of properties all stay, although one of them raises the format"() {
+export const GROUPED_BUCKET_SCENES = {
+  "concurrent changes of properties all stay"() {
     const changes = [{ n: 2 }, { valueBytesMax: 2 ** 30 }, { ttl: 60 }, { siblingsMax: 5 }];
     for (const bucket of [BUCKET, "media"])
       for (const nodes of [1, 3]) {
@@ -31,22 +30,5 @@ export const GROUPED_FORMAT_SCENES = {
       return sim.world.log.filter(({ event }) => event === "bucket_named_grouped").length;
     };
     same([`${BUCKET}/a`, "grouped/a", "grouped/b", "other/a"].map(warnedAfter), [0, 3, 3, 3]);
-  },
-  "a record or a hint raises the format before it is acknowledged"() {
-    for (const kind of ["merge", "hint"]) {
-      const cluster = new ScriptedCluster(4);
-      const [a, b, c, outsider] = cluster.walk("ann/1", BUCKET);
-      const { internalKey } = cluster.address("ann/1", BUCKET);
-      const hint = { target: c.id, targetIncarnation: a.local.view.incarnationOf(c.id) };
-      const message = {
-        kind,
-        internalKey,
-        record: bytesOf(stateOf(1, "v")),
-        purpose: "write",
-        ...hint,
-      };
-      const receiver = kind === "merge" ? b : outsider;
-      same([receiver.ask(message, a).kind, receiver.store.format], ["stored", 6]);
-    }
   },
 };

@@ -1,0 +1,152 @@
+/** A cluster of a release without a common peer protocol is stopped as a whole, and started on this version. */
+import { expect } from "bun:test";
+import { cpSync, mkdirSync, readFileSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { type ClusterProcess, hutch, withCluster, withDirectory } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
+import { untilAllUp, untilSeen } from "../harness/cluster-eyes.ts";
+import { freePort } from "../harness/free-port.ts";
+import { ROOT } from "../harness/pages.ts";
+import { checkOut, lackingHistory } from "./program.ts";
+import { testUnless } from "../harness/skips.ts";
+
+const RELEASES = ["27fe801", "b97b9b1"];
+const BOTH_WAYS = /0\.11\.0 first, or stop the whole cluster/;
+const GC_DELAY_MS = 5000;
+const TIMES = { "request-timeout-max": "2s", "hint-ttl": "2s", "drift-max": "500ms" };
+const ARGS = [
+  ...["--partitions", "16", "--gc-delay", `${GC_DELAY_MS}ms`],
+  ...Object.entries(TIMES).flatMap(([name, value]) => [`--${name}`, value]),
+];
+const KEYS = Array.from({ length: 24 }, (_, at) => `k${at}`);
+const isDeleted = (at: number): boolean => at % 2 === 0;
+const NODES = [0, 1, 2];
+const [SURVIVORS, DOWN] = [[0, 1], 2] as const;
+
+async function sumOf(cluster: ClusterProcess, nodes: readonly number[], metric: string) {
+  let sum = 0;
+  for (const index of nodes) {
+    const text = await (await fetch(`${cluster.url(index)}/metrics`)).text();
+    for (const line of text.split("\n"))
+      if (line.split(/[ {]/)[0] === metric) sum += Number(line.split(" ").at(-1));
+  }
+  return sum;
+}
+
+type Body = (cluster: ClusterProcess, programs: string[]) => Promise<void>;
+
+function withClusterOf(release: string, args: readonly string[], body: Body): Promise<void> {
+  return withDirectory(async (directory) => {
+    const programs: string[] = Array(NODES.length).fill(await checkOut(release, directory));
+    const options = { args, checkoutOf: (index: number) => programs[index] };
+    await withCluster(
+      NODES.length,
+      (cluster) => untilAllUp(cluster).then(() => body(cluster, programs)),
+      options,
+    );
+  });
+}
+
+async function upgradeSurvivors(cluster: ClusterProcess, programs: string[]): Promise<void> {
+  for (const index of SURVIVORS) await cluster.kill(index, "SIGTERM");
+  for (const index of SURVIVORS) programs[index] = ROOT;
+  await Promise.all(SURVIVORS.map((index) => cluster.restart(index)));
+}
+
+function filesIn(directory: string) {
+  const paths = readdirSync(directory).map((name) => join(directory, name));
+  return paths
+    .filter((path) => statSync(path).isFile())
+    .map((path) => [path, Bun.hash(readFileSync(path))]);
+}
+
+async function expectRefusal(dataDir: string, ...more: readonly string[]): Promise<void> {
+  const addresses = ["--listen", `127.0.0.1:${freePort()}`, "--peer", `127.0.0.1:${freePort()}`];
+  const { exitCode, stderr } = await hutch(["serve", "--data-dir", dataDir, ...addresses, ...more]);
+  expect([exitCode, stderr.replace(/\s+/g, " ")]).toEqual([78, expect.stringMatching(BOTH_WAYS)]);
+}
+
+/** Without seeds, only the stored layout names the members. */
+async function expectRefusalUnchanged(dataDir: string, node: string): Promise<void> {
+  const before = filesIn(dataDir);
+  await expectRefusal(dataDir, "--node-id", node);
+  expect(filesIn(dataDir)).toEqual(before);
+}
+
+for (const release of RELEASES) {
+  const testOfRelease = testUnless(lackingHistory(release));
+
+  testOfRelease(
+    `${release} is upgraded with a dead member, whose hints arrive, and collection resumes`,
+    () =>
+      withClusterOf(release, ARGS, async (cluster, programs) => {
+        const write = async (key: string, body: string | undefined): Promise<void> => {
+          const init = { method: body === undefined ? "DELETE" : "PUT", body };
+          const isWritten = async () => (await fetch(cluster.key(0, "b", key), init)).ok;
+          await until(`${key} is written`, isWritten, Boolean);
+        };
+        // Only the hints of a fallback node outlast `hint-ttl`.
+        const twoReplicas = { method: "PUT", body: '{"n":2}' };
+        expect((await fetch(`${cluster.url(0)}/v1/buckets/b`, twoReplicas)).status).toBe(200);
+        const layout = async () => (await fetch(`${cluster.url(0)}/v1/cluster/layout`)).json();
+        await until("no layout change runs", layout, ({ change }) => change === null);
+        for (const key of KEYS) await write(key, "old");
+        await cluster.kill(DOWN, "SIGKILL");
+        const downMs = performance.now();
+        await untilSeen(cluster, SURVIVORS, DOWN, ["down"]);
+        await Promise.all(KEYS.map((key, at) => write(key, isDeleted(at) ? undefined : "new")));
+        await upgradeSurvivors(cluster, programs);
+        await Bun.sleep(Math.max(0, downMs + 1.5 * GC_DELAY_MS - performance.now()));
+        expect(await sumOf(cluster, SURVIVORS, "hutch_hints_held")).toBeGreaterThan(0);
+
+        // The dead member blocks no feature.
+        const patch = { method: "PATCH", body: '{"increment":1}' };
+        expect(await (await fetch(cluster.key(0, "hits:grouped", "a/b"), patch)).text()).toBe("1");
+
+        programs[DOWN] = ROOT;
+        await cluster.restart(DOWN);
+        await untilAllUp(cluster);
+        const collected = () => sumOf(cluster, NODES, "hutch_collect_collected_total");
+        await until("the tombstones are collected", collected, (sum) => sum >= KEYS.length / 2);
+        for (const [at, key] of KEYS.entries()) {
+          const headers = { "X-Consistency": "ALL" };
+          const answer = await fetch(cluster.key(DOWN, "b", key), { headers });
+          const value = answer.status === 404 ? undefined : await answer.text();
+          expect([key, value]).toEqual([key, isDeleted(at) ? undefined : "new"]);
+        }
+        expect(await sumOf(cluster, NODES, "hutch_suspects_held")).toBe(0);
+      }),
+  );
+
+  testOfRelease(`no node starts beside ${release}, and none that runs ends for it`, () =>
+    withClusterOf(release, ["--partitions", "16"], async (cluster, programs) => {
+      const [copy, empty] = ["copy", "empty"].map((name) => join(cluster.directory, name));
+      await cluster.kill(0, "SIGKILL");
+      await expectRefusalUnchanged(cluster.dataDir(0), "n1");
+      await cluster.restart(0);
+      await cluster.kill(DOWN, "SIGTERM");
+      await expectRefusalUnchanged(cluster.dataDir(DOWN), "n3");
+      mkdirSync(empty);
+      await expectRefusal(empty, "--node-id", "n4", "--seeds", cluster.peerAddress(0));
+
+      await upgradeSurvivors(cluster, programs);
+      // The old node gets no link, so it may never become ready.
+      const starting = Promise.allSettled([cluster.restart(DOWN)]);
+      await untilSeen(cluster, SURVIVORS, DOWN, ["up", "syncing"]);
+      const doctor = async () =>
+        (await hutch(["doctor", "--json", "--url", cluster.url(0)])).stdout;
+      await until("doctor names both ways", doctor, (text) => BOTH_WAYS.test(text));
+
+      // An upgraded node restarts beside it, but a copy of that node does not start.
+      await cluster.kill(1, "SIGTERM");
+      cpSync(cluster.dataDir(1), copy, { recursive: true });
+      await expectRefusalUnchanged(copy, "n2");
+      await cluster.restart(1);
+      const put = async () =>
+        (await fetch(cluster.key(0, "b", "k"), { method: "PUT", body: "v" })).ok;
+      await until("the upgraded nodes serve", put, Boolean);
+      await cluster.kill(DOWN);
+      await starting;
+    }),
+  );
+}
