@@ -1022,21 +1022,17 @@ function problemIn(problem, status) {
 }
 
 // src/client/wire/batch.ts
-async function batchBodies(bucket, operations, codec) {
+async function batchBody(bucket, operations, codec) {
   const encoding = operations.map(async (given) => {
     const operation = { ...given, key: batchKey(given.key) };
     if (operation.op !== "put")
       return encodeJson({ bucket, ...operation });
     const { value, ...others } = operation;
     const encoded = await encodedBy(codec, value);
-    return typeof encoded === "string" ? { bucket, ...others, value: encoded } : { bucket, ...others, valueB64: toBase64url(encoded) };
+    const content = typeof encoded === "string" ? { value: encoded } : { valueB64: toBase64url(encoded) };
+    return JSON.stringify({ contentType: codec.contentType, bucket, ...others, ...content });
   });
-  const ops = await Promise.all(encoding);
-  return (isTyped) => {
-    const contentType = isTyped ? codec.contentType : undefined;
-    const texts = ops.map((op) => typeof op === "string" ? op : JSON.stringify({ contentType, ...op }));
-    return `{"ops":[${texts.join()}]}`;
-  };
+  return `{"ops":[${(await Promise.all(encoding)).join()}]}`;
 }
 function batchResults(answer, operations, codecOf, writeError) {
   const results = listIn(answer, "results");
@@ -1417,7 +1413,7 @@ function finalError({ isUncertain, request }, error) {
 }
 
 // src/client/operations/send-batch.ts
-async function sendBatch(calls, { bucket, operations, bodyOf, idempotencyKey, options, turn }, codecOf, places) {
+async function sendBatch(calls, { bucket, operations, body, idempotencyKey, options, turn }, codecOf, places) {
   const isWrite = idempotencyKey !== "";
   let isUncertain = false;
   const request = {
@@ -1425,11 +1421,11 @@ async function sendBatch(calls, { bucket, operations, bodyOf, idempotencyKey, op
     path: "/v1/batch",
     bucket,
     headers: { "Content-Type": "application/json", "Idempotency-Key": idempotencyKey },
+    body,
     hasNewKey: isWrite && !options.idempotencyKey,
     onUncertain: () => void (isUncertain = true)
   };
-  const send = (isTyped) => calls.any({ ...request, body: bodyOf(isTyped) }, isWrite, options, readJson, turn);
-  const answer = await send(true).catch((error) => error?.code === "unknown-field" ? send(false) : Promise.reject(error)).finally(() => {
+  const answer = await calls.any(request, isWrite, options, readJson, turn).finally(() => {
     for (const place of places)
       calls.written(place);
   });
@@ -3030,10 +3026,10 @@ class Bucket {
     const allCommute = writes.every((write) => write.op === "patch" && commutes(write.patch, write));
     const running = calls.order.run(places, allCommute, async (turn) => {
       const chains = operations.map(({ key }) => this.#contexts.chainOf(key));
-      const bodyOf = await batchBodies(this.name, operations, this.#options.codec);
+      const body = await batchBody(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
       const since = this.#contexts.writeCount;
-      const batch = { bucket: this.name, operations, bodyOf, idempotencyKey, options, turn };
+      const batch = { bucket: this.name, operations, body, idempotencyKey, options, turn };
       const results = await sendBatch(calls, batch, (key) => this.#codecOf(key), places);
       for (const [index, result] of results.entries())
         if (operations[index].op !== "get" && result.kind !== "failed")

@@ -16,7 +16,7 @@
 import { utf8 } from "../base/bytes.ts";
 import { HutchError } from "../base/errors.ts";
 import { encodeContent } from "./values/content-encoding.ts";
-import { batchBodies } from "./wire/batch.ts";
+import { batchBody } from "./wire/batch.ts";
 import { sendBatch } from "./operations/send-batch.ts";
 import type { Calls } from "./operations/calls.ts";
 import {
@@ -578,10 +578,10 @@ export class Bucket<Value, Input = Value> {
     );
     const running = calls.order.run(places, allCommute, async (turn) => {
       const chains = operations.map(({ key }) => this.#contexts.chainOf(key));
-      const bodyOf = await batchBodies(this.name, operations, this.#options.codec);
+      const body = await batchBody(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
       const since = this.#contexts.writeCount;
-      const batch = { bucket: this.name, operations, bodyOf, idempotencyKey, options, turn };
+      const batch = { bucket: this.name, operations, body, idempotencyKey, options, turn };
       const results = await sendBatch(calls, batch, (key) => this.#codecOf(key), places);
       for (const [index, result] of results.entries())
         if (operations[index]!.op !== "get" && result.kind !== "failed")

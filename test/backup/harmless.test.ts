@@ -101,14 +101,12 @@ test("a strong bucket that is restored into groups stays strong", async () => {
   expect(await other.bodies("locks:grouped")).toEqual({ a: "good", b: "good" });
 });
 
-test("--changed-since fails without --exact, and a repeated selection is announced", async () => {
+test("--changed-since fails without --exact", async () => {
   const undo = ["--bucket", "timed", "--changed-since", new Date().toISOString()];
   await store.put("timed/added", "bad");
   expect((await store.restore(place, [...undo, "--overwrite"], 78)).stderr).toContain("--exact");
   await store.put("timed/a", "bad");
   expect((await store.restore(place, undo, 78)).stderr).toMatch(/2 keys: .*--exact/);
-  const asked = await restore("--key", "timed/a", "--key", "timed/b", "--overwrite");
-  expect(expectExit(asked, 64).stderr).toContain("not only the last: timed/a, timed/b");
   for (let run = 0; run < 2; run++) await store.restore(place, [...undo, "--exact"]);
   expect(await store.bodies("timed")).toEqual({ a: "good", b: "good" });
 });

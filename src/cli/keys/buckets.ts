@@ -169,7 +169,6 @@ export async function showBucket(bucket: string, options: Options): Promise<void
   if (options["json"] !== true) for (const line of sizeLines(size, waitedMs)) note(line);
 }
 
-/** A node of an early release reports no size. */
 export function sizeLines(size: BucketSize | undefined, waitedMs: number): readonly string[] {
   if (size === undefined) return [];
   const { keys, bytes, uncounted = [] } = size;

@@ -1,6 +1,5 @@
 /** Sends the operations of `Bucket.batch` in their turn, and reads their results. */
 
-import type { HutchError } from "../../base/errors.ts";
 import { finalError } from "../transport/running-call.ts";
 import type { Turn } from "../transport/write-order.ts";
 import type { Codec } from "../values/codecs.ts";
@@ -14,7 +13,7 @@ import type { Calls } from "./calls.ts";
 export interface OutgoingBatch<Input> {
   readonly bucket: string;
   readonly operations: readonly BatchOperation<Input>[];
-  readonly bodyOf: (isTyped: boolean) => string;
+  readonly body: string;
   /** "" for a batch that only reads. */
   readonly idempotencyKey: string;
   readonly options: CallOptions & Pick<WriteOptions, "idempotencyKey">;
@@ -24,7 +23,7 @@ export interface OutgoingBatch<Input> {
 /** @param places the keys that it writes, as `bucket/key` */
 export async function sendBatch<Value, Input>(
   calls: Calls,
-  { bucket, operations, bodyOf, idempotencyKey, options, turn }: OutgoingBatch<Input>,
+  { bucket, operations, body, idempotencyKey, options, turn }: OutgoingBatch<Input>,
   codecOf: (key: string) => Codec<Value, Input>,
   places: ReadonlySet<string>,
 ): Promise<BatchResult<Value>[]> {
@@ -35,19 +34,13 @@ export async function sendBatch<Value, Input>(
     path: "/v1/batch",
     bucket,
     headers: { "Content-Type": "application/json", "Idempotency-Key": idempotencyKey },
+    body,
     hasNewKey: isWrite && !options.idempotencyKey,
     onUncertain: () => void (isUncertain = true),
   };
-  const send = (isTyped: boolean): Promise<unknown> =>
-    calls.any({ ...request, body: bodyOf(isTyped) }, isWrite, options, readJson, turn);
-  const answer = await send(true)
-    // The first release knows no content type in a batch, and then runs nothing of it.
-    .catch((error: HutchError) =>
-      error?.code === "unknown-field" ? send(false) : Promise.reject(error),
-    )
-    .finally(() => {
-      for (const place of places) calls.written(place);
-    });
+  const answer = await calls.any(request, isWrite, options, readJson, turn).finally(() => {
+    for (const place of places) calls.written(place);
+  });
   // An earlier attempt may have applied a write that the last one has refused.
   const writeError = (error: RequestError): RequestError =>
     withKey(finalError({ isUncertain, request }, error), idempotencyKey);

@@ -12,29 +12,22 @@ export interface BatchResultJson extends EntryJson {
   readonly problem?: Readonly<Record<string, unknown>> | null;
 }
 
-/** Returns a function that gives the body, with or without the content type of the codec. */
-export async function batchBodies<Value, Input>(
+/** Each value has the content type of the codec, unless its operation names another. */
+export async function batchBody<Value, Input>(
   bucket: string,
   operations: readonly BatchOperation<Input>[],
   codec: Codec<Value, Input>,
-): Promise<(isTyped: boolean) => string> {
+): Promise<string> {
   const encoding = operations.map(async (given) => {
     const operation = { ...given, key: batchKey(given.key) };
     if (operation.op !== "put") return encodeJson({ bucket, ...operation });
     const { value, ...others } = operation;
     const encoded = await encodedBy(codec, value);
-    return typeof encoded === "string"
-      ? { bucket, ...others, value: encoded }
-      : { bucket, ...others, valueB64: toBase64url(encoded) };
+    const content =
+      typeof encoded === "string" ? { value: encoded } : { valueB64: toBase64url(encoded) };
+    return JSON.stringify({ contentType: codec.contentType, bucket, ...others, ...content });
   });
-  const ops = await Promise.all(encoding);
-  return (isTyped) => {
-    const contentType = isTyped ? codec.contentType : undefined;
-    const texts = ops.map((op) =>
-      typeof op === "string" ? op : JSON.stringify({ contentType, ...op }),
-    );
-    return `{"ops":[${texts.join()}]}`;
-  };
+  return `{"ops":[${(await Promise.all(encoding)).join()}]}`;
 }
 
 export function batchResults<Value, Input>(
