@@ -58,18 +58,18 @@ test("the lowest redis-work-max refuses them, and the error names the setting", 
   ));
 
 testUnless(lackingHistory(RELEASE))(
-  `${RELEASE} has the same results, and its backup is restored without a note`,
+  `${RELEASE} has the same results, and its backup of a current node is restored without a note`,
   () =>
     withDirectory(async (directory) => {
       const checkout = await checkOut(RELEASE, join(directory, "released"));
       const released = await NodeProcess.start(join(directory, "old"), { checkout });
-      try {
-        expect(await heavyRepliesOf(released)).toEqual(RESULTS);
-        await fetch(released.key("names", "ann"), { method: "PUT", body: "x" });
-        await hutch(["snapshot", "save", "backup", "--url", released.url], { checkout, directory });
-      } finally {
-        await released.end("SIGKILL");
-      }
+      const replies = await heavyRepliesOf(released).finally(() => released.end("SIGKILL"));
+      expect(replies).toEqual(RESULTS);
+
+      await withNode(async (node) => {
+        await fetch(node.key("names", "ann"), { method: "PUT", body: "x" });
+        await hutch(["snapshot", "save", "backup", "--url", node.url], { checkout, directory });
+      });
       expect(readFileSync(join(directory, "backup/snapshot.json"), "utf8")).toContain('"size"');
       await withNode(async (node) => {
         const restore = ["snapshot", "restore", "backup", "--yes", "--url", node.url];

@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { bunCipher } from "../../src/bun/cipher.ts";
 import type { BoundPeerPorts } from "../../src/bun/transport/transport.ts";
-import { encodeHello, VERSIONS, type VersionRange } from "../../src/cluster/peers/peer-protocol.ts";
+import { encodeHello, VERSIONS } from "../../src/cluster/peers/peer-protocol.ts";
 import { SealedTransport } from "../../src/cluster/peers/sealed/sealed-transport.ts";
 import type { Cipher } from "../../src/ports/cipher.ts";
 import type { PeerAddress } from "../../src/ports/transport.ts";
@@ -23,15 +23,18 @@ export class EchoNode {
   readonly #hello: Uint8Array;
   #sealedValues = 0;
 
-  constructor(ports: BoundPeerPorts, versions: VersionRange = VERSIONS, Sealed = SealedTransport) {
+  constructor(ports: BoundPeerPorts) {
     const addresses = (this.addresses = [ports.address]);
-    const hello = (this.#hello = encodeHello({ ...helloOf("aaaaaaaaaaaaaaaa"), versions }));
+    const hello = (this.#hello = encodeHello({
+      ...helloOf("aaaaaaaaaaaaaaaa"),
+      versions: VERSIONS,
+    }));
     const seal: Cipher["seal"] = (key, nonce, associated, message) => {
       if (message.length === VALUE.length) this.#sealedValues++;
       return bunCipher.seal(key, nonce, associated, message);
     };
     const cipher = { ...bunCipher, seal };
-    this.#transport = new Sealed(ports.transport, {
+    this.#transport = new SealedTransport(ports.transport, {
       ...sealParts(new ManualClock()),
       cipher,
       addresses,
