@@ -69,7 +69,7 @@ const hash = manifestHash();
 if (!needsDevelopmentPackages()) {
   const production = `${hash} production`;
   if (!isInstalled(production)) {
-    process.stderr.write("setup: installing dependencies (35 MB)\n");
+    process.stderr.write("setup: installing dependencies (20 MB)\n");
     runBun("install", "--frozen-lockfile", "--production");
   }
   stamp(production, began);

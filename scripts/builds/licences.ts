@@ -20,12 +20,7 @@ const PACKAGE_OF = /^.*node_modules\/((?:@[^/]+\/)?[^/]+)\//;
 const RULE = `\n\n${"-".repeat(80)}\n\n`;
 
 /** Packages that come without a text, and the one of the same authors and under the same terms that has it. */
-const TEXT_IS_WITH: Readonly<Record<string, string>> = {
-  "@aws-sdk/credential-provider-http": "@aws-sdk/credential-provider-ini",
-  "@aws-sdk/credential-provider-login": "@aws-sdk/credential-provider-ini",
-  "@aws-sdk/nested-clients": "@aws-sdk/credential-provider-ini",
-  "@hono/zod-validator": "hono",
-};
+const TEXT_IS_WITH: Readonly<Record<string, string>> = { "@hono/zod-validator": "hono" };
 
 /** For what is bundled; for an executable those of hutch and of Bun as well, which are in it. */
 export async function licenceTexts({ isExecutable = false } = {}): Promise<string> {

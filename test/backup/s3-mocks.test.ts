@@ -120,9 +120,7 @@ test("the storage is not chosen as the STS", () => {
   };
   // Reading the settings sends no request.
   const { credentials } = s3SettingsIn(variables, "backups", "");
-  expect(credentials.kind === "web-identity" && credentials.sts.endpoint).toStartWith(
-    "https://sts.",
-  );
+  expect(credentials.kind === "web-identity" && credentials.url.hostname).toStartWith("sts.");
 });
 
 test("a silent attempt is retried, and one that progresses may outlast the idle timeout", async () => {
@@ -254,108 +252,4 @@ describe.each(["container", "web identity"])("the credentials of a %s", (kind) =
     await expect(used()).rejects.toThrow(file);
     expect(await role(KEYS).used()).toBe("a null");
   });
-});
-
-describe("a profile", () => {
-  /** Runs `body` with the variables in the environment too, where the SDK reads them. */
-  async function withProfile(
-    config: (tokenFile: string) => string,
-    more: Record<string, string>,
-    body: (used: () => Promise<string>, asked: string[]) => Promise<void>,
-  ): Promise<void> {
-    const asked: string[] = [];
-    const signer = ({ headers }: Request) =>
-      /Credential=(\w+)/.exec(headers.get("Authorization") ?? "")?.[1];
-    const keys = {
-      AccessKeyId: "issued",
-      SecretAccessKey: "s",
-      Expiration: "2100-01-01T00:00:00Z",
-    };
-    const issuer = mock(async (request) => {
-      if (request.url.includes("/latest/")) {
-        asked.push("metadata");
-        return Response.json({ ...keys, AccessKeyId: "instance", Token: "t" });
-      }
-      if (request.method === "GET") return Response.json({ ...keys, AccessKeyId: "container" });
-      const form = new URLSearchParams(await request.text());
-      const action = form.get("Action");
-      asked.push(`${action} ${form.get("WebIdentityToken") ?? signer(request)}`);
-      const fields = Object.entries(keys).map(([name, value]) => `<${name}>${value}</${name}>`);
-      return new Response(
-        `<${action}Response><${action}Result><Credentials>${fields.join("")}` +
-          `</Credentials></${action}Result></${action}Response>`,
-      );
-    });
-    const [AWS_CONFIG_FILE, tokenFile] = [site.path("config"), site.path("profile-token")];
-    writeFileSync(AWS_CONFIG_FILE, config(tokenFile));
-    writeFileSync(tokenFile, "token");
-    const variables: Record<string, string> = {
-      AWS_CONFIG_FILE,
-      AWS_ENDPOINT_URL: mock((request) => new Response(signer(request))).url,
-      AWS_ENDPOINT_URL_STS: issuer.url,
-      AWS_EC2_METADATA_SERVICE_ENDPOINT: issuer.url,
-      AWS_DEFAULTS_MODE: "auto",
-    };
-    for (const [name, value] of Object.entries(more)) variables[name] = value || issuer.url;
-    const before = { ...process.env };
-    // Without its own variable, the SDK would take the storage for STS.
-    Object.assign(process.env, variables, { AWS_ENDPOINT_URL_STS: "" });
-    try {
-      const place = S3Place.open("s3://backups", variables);
-      await body(async () => new TextDecoder().decode(await place.read("f")), asked);
-    } finally {
-      for (const name of Object.keys(variables)) delete process.env[name];
-      Object.assign(process.env, before);
-    }
-  }
-  const fixed = (name: string) => `aws_access_key_id=${name}\naws_secret_access_key=s\n`;
-  const two = () => `[default]\n${fixed("usual")}[profile other]\n${fixed("other")}`;
-  const role = (line: string) =>
-    `[default]\nrole_arn=arn:role\n${line}\n[profile base]\n${fixed("base")}`;
-  const printed = '{"Version":1,"AccessKeyId":"printed","SecretAccessKey":"s"}';
-
-  test.each<[string, (tokenFile: string) => string, Record<string, string>, string, string[]]>([
-    ["is `default` unless it is named", two, {}, "usual", []],
-    ["is named by AWS_PROFILE", two, { AWS_PROFILE: "other" }, "other", []],
-    ["yields to fixed keys", two, { ...KEYS, AWS_PROFILE: "other" }, "a", []],
-    ["yields to a container", two, { AWS_CONTAINER_CREDENTIALS_FULL_URI: "" }, "container", []],
-    ["runs a process", () => `[default]\ncredential_process=echo '${printed}'`, {}, "printed", []],
-    ["assumes a role", () => role("source_profile=base"), {}, "issued", ["AssumeRole base"]],
-    [
-      "sends its web identity to STS, not to the storage",
-      (file) => role(`web_identity_token_file=${file}`),
-      {},
-      "issued",
-      ["AssumeRoleWithWebIdentity token"],
-    ],
-    [
-      "may ask for instance metadata",
-      () => role("credential_source=Ec2InstanceMetadata"),
-      {},
-      "issued",
-      ["metadata", "metadata", "metadata", "AssumeRole instance"],
-    ],
-  ])("%s", (_, config, more, key, requests) =>
-    withProfile(config, more, async (used, asked) => {
-      expect([await used(), asked]).toEqual([key, requests]);
-    }),
-  );
-
-  test.each([{}, { AWS_PROFILE: "absent" }])(
-    "without credentials fails, and instance metadata does not stand in: %j",
-    (more) =>
-      withProfile(
-        () => "[default]\nregion=eu-west-1\n",
-        more,
-        async (used, asked) => {
-          await expect(used()).rejects.toMatchObject({
-            code: "bad-config",
-            message: expect.stringMatching(
-              /no credentials.*\[(default|absent)\].*AWS_ACCESS_KEY_ID/,
-            ),
-          });
-          expect(asked).toEqual([]);
-        },
-      ),
-  );
 });

@@ -40,7 +40,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "backup/format/manifest.ts readBackup": "a file, by `parseManifest`",
   "backup/catalogue/catalogue.ts readCatalogue": "files, by `parseManifest` and `parseCheckpoint`",
   "backup/catalogue/read-ahead.ts readAhead": "orders reads, and decodes nothing",
-  "backup/places/s3-issuers.ts": "`JSON.parse`, of which it takes only strings",
+  "backup/places/s3-credentials.ts": "`JSON.parse` or `documentIn`, of which it takes only strings",
   "backup/places/s3-place.ts open": "an address; `test/backup/places.test.ts`",
   "backup/format/saved-file.ts readSavedFile":
     "hands the content on, and checks its length and sum",

@@ -8,6 +8,3 @@ import { freshSeed } from "./fresh-seeds.ts";
 // A slow machine is no failure. This reaches only the first file of a process, so the runner also passes `--timeout` (CONTRIBUTING.md).
 setDefaultTimeout(Number(process.env["TEST_TIMEOUT_MS"] ?? 300_000));
 fc.configureGlobal({ seed: freshSeed() });
-// No command of a test may find the developer's own AWS profile.
-delete process.env["AWS_PROFILE"];
-process.env["AWS_CONFIG_FILE"] = process.env["AWS_SHARED_CREDENTIALS_FILE"] = "/nonexistent/aws";

@@ -64,12 +64,7 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
       ...["http/text/problem.ts", "cluster/keys/large/large-values.ts"],
       "cluster/peers/pacing/for-each-concurrently.ts",
     ],
-    packages: [
-      "aws4fetch",
-      "@aws-sdk/credential-provider-ini",
-      "@aws-sdk/nested-clients/sts",
-      ...RUNTIME,
-    ],
+    packages: ["aws4fetch", ...RUNTIME],
   },
   cli: { folders: ["*"], packages: ["commander", ...RUNTIME] },
   // Of the rest only what the answers of a node look like.

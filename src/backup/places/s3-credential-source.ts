@@ -1,10 +1,5 @@
-/**
- * Chooses where the credentials for object storage come from, and contacts nothing. The SDK's default chain would put
- * profiles before roles, and would end by asking for instance metadata.
- */
-import { existsSync } from "node:fs";
+/** Chooses where the credentials for object storage come from, in the order of the AWS SDKs. Contacts nothing. */
 import { HutchError } from "../../base/errors.ts";
-import { atHome } from "../../base/machine/home.ts";
 import { isLoopback } from "../../base/machine/this-machine.ts";
 import { type Variables, awsOrigin, badVariable, firstOf, urlIn } from "./s3-variables.ts";
 
@@ -16,37 +11,21 @@ export interface Credentials {
 
 export type CredentialSource = { readonly kind: "keys"; readonly keys: Credentials } | RoleSource;
 
-/** A source whose credentials are renewed. */
-export type RoleSource = WebIdentity | Container | Profile;
-
-/** The service at which roles are assumed. */
-export interface Sts {
-  readonly endpoint: string;
-  readonly region: string;
-}
-
-export interface WebIdentity {
-  readonly kind: "web-identity";
-  readonly sts: Sts;
-  readonly tokenFile: string;
-  readonly role: string;
-  readonly session: string;
-}
-
-export interface Container {
-  readonly kind: "container";
-  readonly url: URL;
-  readonly tokenFile: string | undefined;
-  readonly token: string | undefined;
-}
-
-export interface Profile {
-  readonly kind: "profile";
-  readonly sts: Sts;
-  readonly name: string;
-  readonly credentialsFile: string;
-  readonly configFile: string;
-}
+/** A service that issues temporary credentials. */
+export type RoleSource =
+  | {
+      readonly kind: "web-identity";
+      readonly url: URL;
+      readonly tokenFile: string;
+      readonly role: string;
+      readonly session: string;
+    }
+  | {
+      readonly kind: "container";
+      readonly url: URL;
+      readonly tokenFile: string | undefined;
+      readonly token: string | undefined;
+    };
 
 const ECS_AGENT = "169.254.170.2";
 /** The agents of ECS and of EKS Pod Identity, which run on the same machine. */
@@ -59,15 +38,12 @@ export function credentialSourceIn(
   address: string,
 ): CredentialSource {
   const source =
-    keysIn(variables, address) ??
-    webIdentityIn(variables, region) ??
-    containerIn(variables) ??
-    profileIn(variables, region);
+    keysIn(variables, address) ?? webIdentityIn(variables, region) ?? containerIn(variables);
   if (source !== undefined) return source;
   throw new HutchError(
     "bad-config",
     `Cannot use "${address}": no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, ` +
-      "set AWS_PROFILE, or give the container a role",
+      "or give the container a role",
   );
 }
 
@@ -94,15 +70,12 @@ function webIdentityIn(variables: Variables, region: string): RoleSource | undef
   const role = firstOf(variables, "AWS_ROLE_ARN");
   if (role === undefined)
     throw badVariable("AWS_WEB_IDENTITY_TOKEN_FILE", tokenFile, "set AWS_ROLE_ARN too");
+  // AWS_ENDPOINT_URL names the storage, whose vendor could assume the role with this token.
+  const url =
+    urlIn(variables, "AWS_ENDPOINT_URL_STS")?.url ??
+    new URL(awsOrigin("sts", region === "auto" ? "us-east-1" : region));
   const session = firstOf(variables, "AWS_ROLE_SESSION_NAME") ?? "hutch-backup";
-  return { kind: "web-identity", sts: stsIn(variables, region), tokenFile, role, session };
-}
-
-/** AWS_ENDPOINT_URL names the storage, whose vendor could assume the role with a token that it is sent. */
-function stsIn(variables: Variables, storageRegion: string): Sts {
-  const region = storageRegion === "auto" ? "us-east-1" : storageRegion;
-  const chosen = urlIn(variables, "AWS_ENDPOINT_URL_STS");
-  return { endpoint: chosen?.url.href ?? awsOrigin("sts", region), region };
+  return { kind: "web-identity", url, tokenFile, role, session };
 }
 
 function containerIn(variables: Variables): RoleSource | undefined {
@@ -125,17 +98,4 @@ function containerIn(variables: Variables): RoleSource | undefined {
     tokenFile: firstOf(variables, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
     token: firstOf(variables, "AWS_CONTAINER_AUTHORIZATION_TOKEN"),
   };
-}
-
-function profileIn(variables: Variables, region: string): Profile | undefined {
-  const home = firstOf(variables, "HOME");
-  const file = (variable: string, usual: string): string =>
-    atHome(firstOf(variables, variable) ?? usual, home ?? "/");
-  const credentialsFile = file("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials");
-  const configFile = file("AWS_CONFIG_FILE", "~/.aws/config");
-  const name = firstOf(variables, "AWS_PROFILE");
-  if (name === undefined && !existsSync(credentialsFile) && !existsSync(configFile))
-    return undefined;
-  const sts = stsIn(variables, region);
-  return { kind: "profile", sts, name: name ?? "default", credentialsFile, configFile };
 }

@@ -49,7 +49,7 @@ describe("./hutch", () => {
     const { stdout, stderr } = await machine.run([hutch, "--version"]);
     expect(stderr.trim().split("\n")).toEqual([
       `hutch: fetching Bun ${Bun.version}, which it runs on (150 MB, once)`,
-      "setup: installing dependencies (35 MB)",
+      "setup: installing dependencies (20 MB)",
     ]);
     const isInstalled = (name: string) => existsSync(join(clone, "node_modules", name));
     expect(Object.keys(manifest.devDependencies).filter(isInstalled)).toEqual([]);
