@@ -216,6 +216,11 @@ export class Store {
     return keys.length > 0 && this.cold.shouldAsk() ? this.cold.whenCached(keys) : undefined;
   }
 
+  /** Whether `whenCached` would return `undefined`. It fetches nothing. */
+  isCached(key: Uint8Array): boolean {
+    return !this.cold.shouldAsk() || this.cold.areCached([key]);
+  }
+
   /** As `whenCached`, for one page of a scan that will be read in one turn. Other scans wait as they go. */
   whenPageCached(page: PageExtent): Promise<void> | undefined {
     const snapshot = this.snapshot();

@@ -33,14 +33,31 @@ export const STRONG: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "any-member-has-all-versions",
+    what: "A read in a cluster returns a version that the leader of a later term may not have seen.",
+    foundBy: "strong scenarios",
+    edits: [{ file: COPY, find: "members.size === 1 && removed.size === 0", replace: "true" }],
+  },
+  bugOfTest(
+    "renewed-promise-before-sync",
+    "A replica confirms a promise that another request has made, before that is on disk.",
+    ["strong/only-replica.test.ts", "a promise that is renewed"],
+    ["cluster/keys/strong/strong-copy", "this.node.data.terms.promisedBySequence", "0"],
+  ),
+  bugOfTest(
+    "only-replica-reads-before-sync",
+    "The only replica returns a value that a power loss can undo.",
+    ["strong/only-replica.test.ts", "a read responds at once"],
+    ["cluster/keys/strong/strong-reads", " || own.durable !== undefined", ""],
+  ),
+  {
     name: "promise-before-sync",
     what: "An owner promises a term before that is on disk.",
     foundBy: "strong scenarios",
     edits: [
       {
         file: COPY,
-        find: `    await durable;
-    await this.untilDurable();
+        find: `    await Promise.all([durable, this.node.store.whenDurable(sequence)]);
     return word;`,
         replace: `    durable?.catch(() => undefined);
     return word;`,

@@ -78,6 +78,14 @@ export class ColdReads {
     return this.#probe.hasMissed ? this.#retryLookups(keys) : undefined;
   }
 
+  /** As `whenCached`, but fetches nothing. */
+  areCached(keys: readonly Uint8Array[]): boolean {
+    this.#tryLookups(keys);
+    if (!this.#probe.hasMissed) return true;
+    this.#probe.forgetMisses();
+    return false;
+  }
+
   /** See `Store.sizeOf`. */
   sizeOf(key: Uint8Array): number {
     const probe = this.shouldAsk() ? this.#probe : undefined;

@@ -97,6 +97,16 @@ export class KeyRequests {
     return this.#protocols[bucket.kind.name].read(place, key, request);
   }
 
+  /** A linearizable read that finds the key absent stands for its delete. */
+  needsNoDelete(bucketName: string, key: Uint8Array): boolean {
+    const { buckets } = this.#node;
+    if (buckets.fences.has(bucketName)) return false;
+    this.#gate.admit();
+    const bucket = buckets.served(bucketName);
+    if (bucket.properties.readOnly) return false;
+    return this.#protocols[bucket.kind.name].isKnownAbsent?.(buckets.placeOf(bucket, key)) === true;
+  }
+
   readBounded(
     bucketName: string,
     key: Uint8Array,

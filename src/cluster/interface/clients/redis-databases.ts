@@ -61,6 +61,10 @@ export class RedisDatabases implements CommandStore {
     return this.#keys.storedBytes(bucket, key);
   }
 
+  needsNoDelete(bucket: string, key: Uint8Array): boolean {
+    return this.#keys.needsNoDelete(bucket, key);
+  }
+
   list(bucket: string, request: ListRequest): Promise<ListPage> {
     const { requestTimeoutMs } = this.#node.config;
     return this.#pastChange(bucket, requestTimeoutMs, () => this.#listings.list(bucket, request));

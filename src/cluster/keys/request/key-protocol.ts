@@ -11,6 +11,8 @@ import type { CoordinatedWrite, PendingWrite } from "./pending-write.ts";
 export interface KeyProtocol extends Mechanism {
   /** Returns no promise if this node can respond at once. */
   read(place: KeyPlace, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
+  /** True if a linearizable read finds no value, without any wait. */
+  isKnownAbsent?(place: KeyPlace): boolean;
   write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void;
   /** A write that another node has forwarded to this one. */
   writeForwarded(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void;

@@ -76,6 +76,14 @@ export class StrongCopy {
     );
   }
 
+  /** Whether the key and the promise of its group can be read without a wait. */
+  isCached(place: KeyPlace): boolean {
+    const { store, data } = this.node;
+    return (
+      data.terms.keysOf(this.groupOf(place)) === undefined && store.isCached(place.internalKey)
+    );
+  }
+
   /** Waits until the store admits writes. Throws `overloaded` and `disk-full`. */
   whenPrepared(purpose: WritePurpose): Promise<void> | undefined {
     return admitted(this.node.store, purpose);
@@ -140,9 +148,11 @@ export class StrongCopy {
     const isRenewed = term === before.term && from === before.node;
     const isRaised = term > before.term && !this.isAhead(term);
     const durable = isRaised ? this.keep(group, { term, node: from }) : undefined;
-    const word = this.word(place, this.read(place).single, isRenewed || isRaised);
-    await durable;
-    await this.untilDurable();
+    const { single, stored } = this.read(place);
+    const word = this.word(place, single, isRenewed || isRaised);
+    // The response rests on the promise and on this version, and on no other write.
+    const sequence = Math.max(stored?.sequence ?? 0, this.node.data.terms.promisedBySequence);
+    await Promise.all([durable, this.node.store.whenDurable(sequence)]);
     return word;
   }
 
@@ -258,15 +268,19 @@ export class StrongCopy {
     encoded?: Uint8Array,
   ): ReplicaReply {
     const promised = this.node.data.terms.of(this.groupOf(place));
-    const vouches = single === undefined || promised.term <= termOf(single.counter);
+    const vouches =
+      single === undefined || promised.term <= termOf(single.counter) || this.#hasMadeAllVersions;
     const record = single && (encoded ?? encodedSingle(single));
     return { isYes, promised, vouches, isSame: false, record };
   }
 
-  /** Waits until all writes so far, on which a promise or version may depend, are on disk. */
-  private async untilDurable(): Promise<void> {
-    const { store } = this.node;
-    await store.whenDurable(store.lastSequence);
+  /**
+   * Invariant: in a cluster that has never had another member, no version exists outside this store. The leader of any
+   * later term therefore finds the one that is on this disk, so that version is committed.
+   */
+  get #hasMadeAllVersions(): boolean {
+    const { members, removed } = this.node.view.state;
+    return members.size === 1 && removed.size === 0;
   }
 }
 

@@ -119,12 +119,20 @@ export class StrongKeys implements KeyProtocol {
   }
 
   read(place: KeyPlace, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult> {
-    if (request.consistency.level === "STRONG")
+    if (request.consistency.level === "STRONG") {
+      const shown = this.reads.atOnce(place);
+      if (shown !== undefined) return this.resultOf(place, request.session, shown.single);
       return promised((waiter) =>
         this.#reading.add(new LinearizableRead(this, place, request, waiter)),
       );
+    }
     const reading = this.weaker.read(place, key, request);
     return reading instanceof Promise ? reading.then(withContext) : withContext(reading);
+  }
+
+  isKnownAbsent(place: KeyPlace): boolean {
+    const shown = this.reads.atOnce(place);
+    return shown !== undefined && (shown.single?.payload.isTombstone ?? true);
   }
 
   /** The response to a linearizable read. Throws if the session has seen more. */

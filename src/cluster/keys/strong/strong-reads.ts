@@ -47,6 +47,20 @@ export class StrongReads {
     return promised((waiter) => this.begin(place, deadlineMonoMs, waiter));
   }
 
+  /**
+   * The committed state, if this node is the only replica in every layout and has nothing to wait for. It passes the
+   * checks of a round, and its value is valid until the next `await`.
+   */
+  atOnce(place: KeyPlace): ShownCopy | undefined {
+    const { node, copies } = this;
+    for (const set of this.owners.setsOf(place))
+      if (set.length !== 1 || set[0] !== node.id) return undefined;
+    if (!copies.isCached(place)) return undefined;
+    const own = attempt(HutchError, () => copies.show(place, true));
+    if (own === undefined || own.durable !== undefined || !own.word.vouches) return undefined;
+    return isUnexpired(node, own.single) ? own : undefined;
+  }
+
   /** `certain` for a waiter. */
   begin(place: KeyPlace, deadlineMonoMs: number, waiter: Waiter<Dotted | undefined>): void {
     new MajorityRead(this, place, this.owners.setsOf(place), deadlineMonoMs, waiter).begin();
@@ -197,8 +211,7 @@ class MajorityRead implements Tally {
   #isCurrent({ single }: Shown): boolean {
     const { node } = this.#reads;
     if (node.clock.monoMs() - this.#startedMs > ROUND_MS_MAX) return false;
-    if (single === undefined || single.payload.expiresAtMs === 0) return true;
-    return !hasExpired(single.payload, node.nowMs());
+    return isUnexpired(node, single);
   }
 
   #askOthers(): void {
@@ -214,6 +227,11 @@ class MajorityRead implements Tally {
   #askLeader(): void {
     settle(this.#waiter, this.#reads.settle(this.#place, "client", this.#deadlineMonoMs));
   }
+}
+
+function isUnexpired(node: LocalNode, single: Dotted | undefined): boolean {
+  if (single === undefined || single.payload.expiresAtMs === 0) return true;
+  return !hasExpired(single.payload, node.nowMs());
 }
 
 /** Returns `undefined` if this node is not asked, may not vote, or has lost the key. The others must then suffice. */

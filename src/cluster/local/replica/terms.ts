@@ -52,6 +52,8 @@ export class Terms {
   /** Grows with each possible loss. A lead or a recall that began in an earlier epoch is void. */
   epoch = 0;
 
+  #promisedBySequence: number | undefined;
+
   constructor(store: Store) {
     this.store = store;
     // If the marker is unreadable, assume that it is set.
@@ -84,6 +86,17 @@ export class Terms {
     assert(promised.term > this.of(group).term, "a promised term only increases");
     batch.put(keyOf(group), KEPT.encode(promised));
     this.known.set(group, promised);
+    this.#promisedBySequence = undefined;
+  }
+
+  /** All promises are durable once the store is up to here. Each is applied in the turn in which it is made. */
+  get promisedBySequence(): number {
+    const { lastSequence } = this.store;
+    // A rollback lowers the last sequence.
+    return (this.#promisedBySequence = Math.min(
+      this.#promisedBySequence ?? Infinity,
+      lastSequence,
+    ));
   }
 
   /** The latest promise was rolled back. */
