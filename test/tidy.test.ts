@@ -176,6 +176,7 @@ describe("bugs that are planted to see that they are found (test/planted/bugs.ts
             Response: "readonly",
             TextDecoder: "readonly",
             TextEncoder: "readonly",
+            URL: "readonly",
           },
         }),
       );

@@ -11,6 +11,7 @@ const COPIED_BYTES_PER_MS = 100_000;
 const DECODED_BYTES_PER_MS = 20_000;
 /** A touch that is due reads its value four times, and writes it once. */
 export const TOUCH_COPIES = 5;
+const WORK_PER_MS = 50_000;
 const SEEK_MS = 0.02;
 const KEY_MS = 0.005;
 const DEAD_KEY_MS = 0.0005;
@@ -31,8 +32,15 @@ export function costOfState({ siblings }: KeyState, isDecoded = false): number {
   return costMs;
 }
 
-export function costOfCommand({ state, unsentBytes = 0 }: WriteResult): number {
-  return costOfState(state, true) + unsentBytes / DECODED_BYTES_PER_MS;
+/** @param isDecoded otherwise the command has changed some members within the stored text */
+export function costOfCommand({ state, unsentBytes = 0 }: WriteResult, isDecoded: boolean): number {
+  const unsentMs = isDecoded ? unsentBytes / DECODED_BYTES_PER_MS : costOfBytes(unsentBytes);
+  return costOfState(state, isDecoded) + unsentMs;
+}
+
+/** Of the units that the meter of a Redis command counts. */
+export function costOfWork(units: number): number {
+  return units / WORK_PER_MS;
 }
 
 export function costOfTouch(state: KeyState): number {

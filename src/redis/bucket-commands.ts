@@ -30,6 +30,7 @@ import { type Parsed, keysOf, knownCommand } from "./commands/command-table.ts";
 import { readExpiryOption } from "./commands/expiry.ts";
 import { ANY_VERSION, versionOf, wordsOfStep } from "./atomic-step.ts";
 import { type Call, type OtherKey, encodeCall } from "./call-message.ts";
+import { areSplices } from "./values/excerpt.ts";
 import { DecodedCollections } from "./values/decoded-collections.ts";
 import { type Outcome, decodeOutcome } from "./minted-call.ts";
 import { Meter } from "./limits/meter.ts";
@@ -43,13 +44,13 @@ import { type StoredEntry, entryOf, visibleOf } from "./values/stored-entry.ts";
 import { TurnWork } from "./limits/turn-work.ts";
 import { kindOf as valueKindOf } from "./values/typed-value.ts";
 import { type Words, lengthOf } from "./words.ts";
-import { decodedOnDemand, isLight, runForClient } from "./limits/work.ts";
+import { REPLY_BYTES_A_UNIT, decodedOnDemand, isLight, runForClient } from "./limits/work.ts";
 import { expectWhole, sizeRemedy, wholeBytesMax } from "../quorum/whole-value.ts";
 import type { BucketSize } from "../administration/reports.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
 import type { ChannelScope } from "./pubsub/channel-commands.ts";
 import type { Channels } from "./pubsub/channels.ts";
-import { costOfBytes, costOfCommand, costOfState } from "../quorum/call-cost.ts";
+import { costOfBytes, costOfCommand, costOfState, costOfWork } from "../quorum/call-cost.ts";
 
 /** The interface that the commands need from a node. */
 export interface CommandStore {
@@ -61,6 +62,8 @@ export interface CommandStore {
     effectiveN(bucket: string): number;
     /** The size of this node's copy of a key, or 0 if it is not at hand. */
     storedBytes?(bucket: string, key: Uint8Array): number;
+    /** True if a delete would be allowed and would find nothing, as far as that shows without a wait. */
+    needsNoDelete?(bucket: string, key: Uint8Array): boolean;
     read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
     write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
   };
@@ -121,11 +124,19 @@ const DECODED_COPIES = 8;
 /** These commands never look into a value, so any entry stands for it. */
 const PRESENCE_COMMANDS: ReadonlySet<string> = new Set(["EXISTS", "TOUCH"]);
 const PRESENT: Entry = { value: { kind: "string", text: "" }, expiresAtMs: 0 };
+/** A tenth of a millisecond. */
+const FREE_WORK_MAX = 5000;
 const COUNTING_COMMAND = /^(?:incr|decr)(?:by)?$/i;
 const BY_COMMAND = { kind: "command" } as const;
 
 /** Extracts the retained part of a key's visible value. Its bytes are valid only during the call. */
-type Take<Taken> = (stored: StoredEntry, key: string, etag: string | undefined) => Taken;
+interface Take<Taken> {
+  (stored: StoredEntry, key: string, etag: string | undefined): Taken;
+  /** The same, if that takes no time or memory to speak of. */
+  readonly atNoCost?: (stored: StoredEntry, key: string, etag: string) => Taken | undefined;
+}
+
+type Found<Taken> = Map<string, Taken | undefined>;
 
 export class BucketCommands {
   readonly bucket: string;
@@ -205,8 +216,16 @@ export class BucketCommands {
   }
 
   #answer(parsed: Parsed, room: Room): Reply | Promise<Reply> {
-    if (isLight(parsed)) return runForClient(parsed, room);
-    return TurnWork.of(this.world.clock).run(room.meter, () => runForClient(parsed, room));
+    const run = (): Reply => this.#charged(room, runForClient(parsed, room));
+    return isLight(parsed) ? run() : TurnWork.of(this.world.clock).run(room.meter, run);
+  }
+
+  /** The read of a collection that was decoded before has cost nothing, so the work on it counts. */
+  #charged<Result>({ meter: { spent } }: Room, result: Result): Result {
+    if (spent <= FREE_WORK_MAX) return result;
+    this.caller.addCost?.(costOfWork(spent));
+    this.#reads.count(spent * REPLY_BYTES_A_UNIT);
+    return result;
   }
 
   /** The keys that a quorum read does not find. */
@@ -218,7 +237,7 @@ export class BucketCommands {
   /** Runs `work` on `room(keys)`, when other commands leave time for it. */
   async inRoom<Result>(keys: readonly string[], work: (room: Room) => Result): Promise<Result> {
     const room = await this.room(keys);
-    return TurnWork.of(this.world.clock).run(room.meter, () => work(room));
+    return TurnWork.of(this.world.clock).run(room.meter, () => this.#charged(room, work(room)));
   }
 
   /** The keys as a quorum shows them, to be read only. */
@@ -238,23 +257,35 @@ export class BucketCommands {
     meter?: Meter,
   ): Room | Promise<Room> {
     const [key = ""] = keys;
-    if (keys.length !== 1)
-      return this.#readAll(keys, take).then((entries) => this.#roomOf(entries, meter));
+    if (keys.length !== 1) {
+      const entries = this.#readAll(keys, take);
+      if (!(entries instanceof Promise)) return this.#roomOf(entries, meter);
+      return entries.then((later) => this.#roomOf(later, meter));
+    }
     const entry = this.#read(key, take);
     if (!(entry instanceof Promise)) return this.#roomOf(new Map([[key, entry]]));
     return entry.then((later) => this.#roomOf(new Map([[key, later]])));
   }
 
-  readonly #decoded: Take<Entry | undefined> = (stored, key, etag) => {
-    const isCollection = valueKindOf(stored.contentType) !== "string";
-    this.world.guard?.expectRoomFor(stored.bytes.length * (isCollection ? DECODED_COPIES : 1));
-    return this.#shown(stored, key, etag);
-  };
+  readonly #decoded: Take<Entry | undefined> = Object.assign(
+    (stored: StoredEntry, key: string, etag: string | undefined) => {
+      const isCollection = valueKindOf(stored.contentType) !== "string";
+      this.world.guard?.expectRoomFor(stored.bytes.length * (isCollection ? DECODED_COPIES : 1));
+      return this.#shown(stored, key, etag);
+    },
+    {
+      atNoCost: (stored: StoredEntry, key: string, etag: string) =>
+        this.#collections.known(this.bucket, key, etag, stored),
+    },
+  );
+
+  get #collections(): DecodedCollections {
+    return DecodedCollections.of(this.world.store, TurnWork.of(this.world.clock).memory);
+  }
 
   readonly #shown: Take<Entry | undefined> = (stored, key, etag) => {
     if (etag === undefined || !DecodedCollections.isWorthKeeping(stored)) return entryOf(stored);
-    const { memory } = TurnWork.of(this.world.clock);
-    return DecodedCollections.of(this.world.store, memory).entryOf(this.bucket, key, etag, stored);
+    return this.#collections.entryOf(this.bucket, key, etag, stored);
   };
 
   /** Returns the key with its version (`atomic-step.ts`). The bytes of a large value are left out. */
@@ -262,10 +293,10 @@ export class BucketCommands {
     name: string,
   ): Promise<{ readonly version: string; readonly entry: StoredEntry | undefined }> {
     return this.#reads.run(() =>
-      this.#readState(name, (state, stored) => ({
-        version: versionOf(state),
-        entry: stored && this.#copyOf(stored),
-      })),
+      this.#readState(name, (state, stored) => {
+        this.#chargeRead(state, stored);
+        return { version: versionOf(state), entry: stored && this.#copyOf(stored) };
+      }),
     );
   }
 
@@ -309,7 +340,15 @@ export class BucketCommands {
   write(parsed: Parsed, given: readonly string[]): Promise<Reply> {
     const expiry = plainExpiry(parsed, this.world.clock);
     if (expiry !== undefined) return this.#put(parsed.words, expiry);
+    if (this.#deletesNothing(parsed)) return Promise.resolve(0);
     return this.mint(given, keysOf(parsed));
+  }
+
+  #deletesNothing({ command: { name }, words }: Parsed): boolean {
+    if ((name !== "DEL" && name !== "UNLINK") || words.length > 1) return false;
+    const key = this.#writableKeyOf(words.text(0));
+    for (const isWrite of [false, true]) this.caller.requirePrefix(key, isWrite);
+    return this.world.store.keys.needsNoDelete?.(this.bucket, key) === true;
   }
 
   /**
@@ -367,7 +406,10 @@ export class BucketCommands {
   #rewrite(key: string, call: Uint8Array, commands: Call["commands"]): Promise<WriteResult> {
     const bytes = this.#writableKeyOf(key);
     const write = (contentType: string): Promise<WriteResult> =>
-      this.#write(bytes, call, DEFAULT_EXPIRY, BY_COMMAND, contentType);
+      this.#write(bytes, call, DEFAULT_EXPIRY, BY_COMMAND, contentType).then((result) => {
+        this.caller.addCost?.(costOfCommand(result, !areSplices(commands)));
+        return result;
+      });
     if (commands.every(isCount)) return write("");
     const storedBytes = this.world.store.keys.storedBytes?.(this.bucket, bytes) ?? 0;
     return this.#commands.run(storedBytes + call.length, write);
@@ -401,25 +443,25 @@ export class BucketCommands {
     return this.#write(key, value, expiry, NO_CONDITION, "").then(() => OK);
   }
 
-  async #readAll<Taken>(
+  /** Returns synchronously if each read does. */
+  #readAll<Taken>(
     keys: readonly string[],
     take: Take<Taken>,
-  ): Promise<Map<string, Taken | undefined>> {
-    const wanted = [...new Set(keys)];
-    const found = new Map<string, Taken | undefined>();
+  ): Found<Taken> | Promise<Found<Taken>> {
+    const found: Found<Taken> = new Map();
     const stop = { isOver: false };
-    try {
-      for (let at = 0; at < wanted.length; at += READS_AT_ONCE) {
-        const some = wanted.slice(at, at + READS_AT_ONCE);
-        // Each read is wrapped in a promise: if one is refused at once, later failures of the
-        // others must still be handled.
-        const taken = await Promise.all(some.map(async (key) => this.#read(key, take, stop)));
-        for (const [index, key] of some.entries()) found.set(key, taken[index]);
+    for (const [at, key] of keys.entries()) {
+      if (found.has(key)) continue;
+      const taken = this.#read(key, take, stop);
+      if (taken instanceof Promise) {
+        const rest = [...new Set(keys.slice(at))].filter((later) => !found.has(later));
+        const read = (later: string): Taken | undefined | Promise<Taken | undefined> =>
+          later === key ? taken : this.#read(later, take, stop);
+        return readInto(found, rest, read).finally(() => (stop.isOver = true));
       }
-      return found;
-    } finally {
-      stop.isOver = true;
+      found.set(key, taken);
     }
+    return found;
   }
 
   /** @param stop a read that still waits is left out once its command is over */
@@ -431,18 +473,35 @@ export class BucketCommands {
     return this.#reads.run(() =>
       stop?.isOver === true
         ? undefined
-        : this.#readState(name, (state, stored, isLate) => {
-            if (stored === undefined) return undefined;
-            const isKept = state.siblings.length === 1 && DecodedCollections.isWorthKeeping(stored);
-            const etag = isKept ? state.etag : undefined;
-            const { guard } = this.world;
-            const isSlow = isKept && stored.bytes.length > SLOW_COLLECTION_BYTES;
-            if (!isLate || !isSlow || guard === undefined) return take(stored, name, etag);
-            // The replies of other nodes arrive in batches, which must not be decoded in one turn of the loop.
-            const copy = this.#copyOf(stored);
-            return guard.nextTurn().then(() => take(copy, name, etag));
-          }),
+        : this.#readState(name, (state, stored, isLate) =>
+            this.#take(name, take, state, stored, isLate),
+          ),
     );
+  }
+
+  #take<Taken>(
+    name: string,
+    take: Take<Taken>,
+    state: ReadResult,
+    stored: StoredEntry | undefined,
+    isLate: boolean,
+  ): Taken | undefined | Promise<Taken> {
+    const isKept =
+      stored && state.siblings.length === 1 && DecodedCollections.isWorthKeeping(stored);
+    const known = isKept ? take.atNoCost?.(stored, name, state.etag) : undefined;
+    // Other replicas have still read the whole value.
+    this.#chargeRead(
+      known && state.replies.n === 1 ? undefined : state,
+      known ? undefined : stored,
+    );
+    if (known !== undefined || stored === undefined) return known;
+    const etag = isKept ? state.etag : undefined;
+    const { guard } = this.world;
+    const isSlow = isKept && stored.bytes.length > SLOW_COLLECTION_BYTES;
+    if (!isLate || !isSlow || guard === undefined) return take(stored, name, etag);
+    // The replies of other nodes arrive in batches, which must not be decoded in one turn of the loop.
+    const copy = this.#copyOf(stored);
+    return guard.nextTurn().then(() => take(copy, name, etag));
   }
 
   #readState<Taken>(
@@ -458,19 +517,17 @@ export class BucketCommands {
     const { store } = this.world;
     const properties = store.buckets.properties(this.bucket);
     const result = store.keys.read(this.bucket, key, this.#options(properties));
-    if (!(result instanceof Promise)) return take(result, this.#visible(result, properties), false);
+    if (!(result instanceof Promise))
+      return take(result, visibleOf(result.siblings, properties), false);
     this.#reads.foresee(store.keys.storedBytes?.(this.bucket, key) ?? 0);
     return result.then((state) =>
-      take(state, this.#visible(state, store.buckets.properties(this.bucket)), true),
+      take(state, visibleOf(state.siblings, store.buckets.properties(this.bucket)), true),
     );
   }
 
-  #visible(state: ReadResult, properties: BucketProperties): StoredEntry | undefined {
-    const { siblings } = state;
-    this.caller.addCost?.(costOfState(state));
-    const stored = visibleOf(siblings, properties);
+  #chargeRead(state: ReadResult | undefined, stored: StoredEntry | undefined): void {
+    if (state !== undefined) this.caller.addCost?.(costOfState(state));
     this.#reads.count(stored?.bytes.length ?? 0);
-    return stored;
   }
 
   #copyOf(stored: StoredEntry): StoredEntry {
@@ -501,14 +558,8 @@ export class BucketCommands {
     request.isContextUnused = condition === NO_CONDITION;
     if (this.#isQuotaWaived) request.isQuotaWaived = true;
     const written = this.#reads.write(() => this.world.store.keys.write(this.bucket, key, request));
-    if (condition.kind !== "command") {
-      this.caller.addCost?.(costOfBytes(value.length));
-      return written;
-    }
-    return written.then((result) => {
-      this.caller.addCost?.(costOfCommand(result));
-      return result;
-    });
+    if (condition.kind !== "command") this.caller.addCost?.(costOfBytes(value.length));
+    return written;
   }
 
   #keyOf(name: string, bytesMax: number): Uint8Array {
@@ -526,6 +577,20 @@ export class BucketCommands {
     if (this.#made?.consistency === consistency) return this.#made;
     return (this.#made = { consistency, timeoutMs, session: "" });
   }
+}
+
+async function readInto<Taken>(
+  found: Found<Taken>,
+  keys: readonly string[],
+  read: (key: string) => Taken | undefined | Promise<Taken | undefined>,
+): Promise<Found<Taken>> {
+  for (let at = 0; at < keys.length; at += READS_AT_ONCE) {
+    const some = keys.slice(at, at + READS_AT_ONCE);
+    // Each read is wrapped in a promise: if one is refused at once, later failures of the others must still be handled.
+    const taken = await Promise.all(some.map(async (key) => read(key)));
+    for (const [index, key] of some.entries()) found.set(key, taken[index]);
+  }
+  return found;
 }
 
 /** Such a command writes only a number, so it needs no pacing. */

@@ -51,7 +51,7 @@ export function runCall(
     others.map((other) => [other.key, decodedOnDemand(other.entry, meter, entryOf)] as const),
   );
   const excerpt = excerptFor(call, current);
-  entries.set(key, entryOf(excerpt?.stored ?? current));
+  entries.set(key, excerpt?.entry ?? entryOf(current));
   const room = new Room(entries, key, setting, meter);
   const replies = new ReplyList();
   try {

@@ -16,12 +16,15 @@ import { contextOf, merge } from "../../src/causality/siblings.ts";
 import { etagOf } from "../../src/causality/state-hash.ts";
 import { encodeState } from "../../src/cluster/local/replica/join-states.ts";
 import { decodeOutcome, runCall } from "../../src/redis/minted-call.ts";
+import { DecodedCollections } from "../../src/redis/values/decoded-collections.ts";
+import { inOrder } from "../../src/redis/values/sorted-set.ts";
 import { excerptFor } from "../../src/redis/values/excerpt.ts";
 import type { StoredEntry } from "../../src/redis/values/stored-entry.ts";
 import { decodeValue, encodeValue } from "../../src/redis/values/typed-value.ts";
 import type { Scenes } from "../planted/scenes.ts";
 
 const STEPS = 150;
+const KINDS = ["hash", "zset", "set", "list"] as const;
 const ACTORS = [
   joinActor("a".repeat(16), 1),
   joinActor("a".repeat(16), 2),
@@ -32,11 +35,13 @@ export function runQuickUpdates(seed: number | string): {
   abridged: number;
   absorbed: number;
   excerpts: number;
+  derived: number;
 } {
   const random = new Prng(seed);
   return {
     ...runSets(random),
-    excerpts: runCommands(random, "hash") + runCommands(random, "zset"),
+    excerpts: Math.min(...KINDS.map((kind) => runCommands(random, kind))),
+    derived: runDerivedSets(random),
   };
 }
 
@@ -136,22 +141,27 @@ function factsOf(record: Record): unknown {
 const NAMES = ["", ":", ",", "a", "ab", "a,", "\xc3\xa9", "member-1", "member-10", "member-99"];
 const TEXTS = ["1", "-2.5", "1e30", "inf", '{"a":"b","ab":1}', "\\", "\xff\n"];
 
-function runCommands(random: Prng, kind: "hash" | "zset"): number {
+function runCommands(random: Prng, kind: (typeof KINDS)[number]): number {
   const names = Array.from({ length: 100 }, (_, at) => `member-${at}`);
   const filled = <Item>(item: Item) => new Map(names.map((name) => [name, item]));
-  const value = kind === "hash" ? { kind, items: filled("1") } : { kind, items: filled(1) };
-  let stored: StoredEntry = { ...encodeValue(value), expiresAtMs: 5000 };
+  const items = { hash: filled("1"), zset: filled(1), set: new Set(names), list: names }[kind];
+  let stored: StoredEntry = { ...encodeValue({ kind, items }), expiresAtMs: 5000 };
   let excerpts = 0;
   for (let step = 0; step < STEPS; step++) {
     const usable = step < STEPS - 10 ? NAMES : [...NAMES, '"', "\xff"];
-    const commands = Array.from({ length: 1 + random.below(3) }, () => drawCommand(random, usable));
+    const commands = Array.from({ length: 1 + random.below(3) }, () =>
+      kind === "list" ? drawPush(random) : drawCommand(random, usable),
+    );
     if (excerptFor({ key: "k", commands, others: [] }, stored) !== undefined) excerpts++;
     const foreign = { ...stored, bytes: writtenByHand(random, stored.bytes) };
     const [quickly, wholly] = bothWays(commands, foreign).map(decodeValue);
     expectEqual(quickly, wholly);
     const [quick, whole] = bothWays(commands, stored);
-    expectEqual(quick, whole);
-    stored = whole!;
+    // A member that is removed and added again may keep its place.
+    const isRemoval = commands.some(([name]) => /DEL|REM/.test(name));
+    if (isRemoval) expectEqual(decodeValue(quick), decodeValue(whole));
+    else expectEqual(quick, whole);
+    stored = quick!;
   }
   return excerpts;
 }
@@ -181,7 +191,10 @@ function writtenByHand(random: Prng, bytes: Uint8Array): Uint8Array {
     "}}",
     " }",
   ]);
-  return utf8(utf8Text(bytes)!.slice(0, -1) + end);
+  const text = utf8Text(bytes)!;
+  // The same mistakes, for a list or a set.
+  const fitting = text.endsWith("]") ? end.replace(/:"inf"|"x":/, "").replaceAll("}", "]") : end;
+  return utf8(text.slice(0, -1) + fitting);
 }
 
 function drawCommand(random: Prng, names: readonly string[]): string[] {
@@ -193,7 +206,45 @@ function drawCommand(random: Prng, names: readonly string[]): string[] {
     [random.pick(["HGET", "ZSCORE", "HDEL", "ZREM"]), "k", name],
     ["ZADD", "k", ...options, text, name, "2", other],
     ["ZINCRBY", "k", text, name],
+    [random.pick(["SADD", "SADD", "SREM"]), "k", name, other],
+    ["SISMEMBER", "k", name],
   ]);
+}
+
+function drawPush(random: Prng): string[] {
+  const name = random.pick(["RPUSH", "rpush", "LPUSH", "RPUSHX", "LPUSHX", "LLEN", "RPOP"]);
+  return /push/i.test(name) ? [name, "k", random.pick(TEXTS), random.pick(NAMES)] : [name, "k"];
+}
+
+/** Each version of a sorted set that a reader derives from the last equals the one that it would decode. */
+function runDerivedSets(random: Prng): number {
+  const collections = DecodedCollections.of({}, undefined);
+  const scores = new Map(Array.from({ length: 500 }, (_, at) => [`member-${at}`, at % 50]));
+  let [derived, last] = [0, undefined];
+  for (let step = 0; step < STEPS; step++) {
+    for (let count = random.below(6); count > 0; count--) {
+      const member = random.chance(0.1) ? random.pick(NAMES) : `member-${random.below(520)}`;
+      if (random.chance(0.03)) scores.delete(member);
+      else scores.set(member, random.pick([-Infinity, 1e30, 0.5, random.below(50), 12_345]));
+    }
+    const { bytes, contentType } = encodeValue({ kind: "zset", items: scores });
+    const isByHand = random.chance(0.1);
+    const stored = {
+      bytes: isByHand ? writtenByHand(random, bytes) : bytes,
+      contentType,
+      expiresAtMs: step,
+    };
+    if (collections.known("b", "k", `${step}`, stored) !== undefined) derived++;
+    const { value, expiresAtMs } = collections.entryOf("b", "k", `${step}`, stored);
+    const decoded = decodeValue(stored);
+    expectEqual([value, expiresAtMs], [decoded, step]);
+    if (value.kind !== "zset") continue;
+    expectEqual(inOrder(value.items), inOrder(decoded.items));
+    // A reader may still hold the version before.
+    if (last !== undefined) expectEqual(inOrder(last.value.items), inOrder(last.decoded.items));
+    last = { value, decoded };
+  }
+  return derived;
 }
 
 export const NAMED_SCENES: Scenes = {

@@ -114,6 +114,8 @@ export const PREREQUISITES = {
   ...FOR_TESTS,
   // Its default network backend, netavark, is only recommended.
   buildah: { sources: [debian("--install-recommends", "buildah")] },
+  kvrocks: { sources: [conda("kvrocks")] },
+  "valkey-server": { sources: [conda("valkey-server")] },
   busybox: { sources: [debian("busybox")] },
   "debian-archive-keyring": {
     sources: [debian("debian-archive-keyring")],

@@ -64,7 +64,7 @@ export const LOAD: readonly PlantedBug[] = [
     "forwarded-command-is-free",
     "Only the coordinator of a large collection makes its callers wait.",
     "quorum/call-cost.ts",
-    "+ unsentBytes / DECODED_BYTES_PER_MS",
+    "+ unsentMs",
     "",
   ),
   ofCrowds(

@@ -57,8 +57,8 @@ export const QUICK_UPDATES: readonly PlantedBug[] = [
     replace: "true",
   }),
   bug("excerpt-of-malformed-text", "Text after the last member is ignored.", {
-    file: "redis/values/excerpt.ts",
-    find: 'json.slice(at) === "}"',
+    file: "redis/values/indexed-text.ts",
+    find: "json.slice(member.lastIndex) === brackets[1]",
     replace: "true",
   }),
   bug("excerpt-lacks-member", "An excerpt has only the first field of HSET.", {
@@ -71,4 +71,23 @@ export const QUICK_UPDATES: readonly PlantedBug[] = [
     find: "written.delete(name);",
     replace: "",
   }),
+  bug("excerpt-empties-collection", "The removal of the named members deletes all others.", {
+    file: "redis/values/excerpt.ts",
+    find: "[...names, indexed.nameAt(other)]",
+    replace: "[...names]",
+  }),
+  bug("index-misses-shift", "The index of the next version keeps the offsets of the last.", {
+    file: "redis/values/indexed-text.ts",
+    find: "index++) starts[index]! += shift;",
+    replace: "index++);",
+  }),
+  bug(
+    "next-version-keeps-order",
+    "A sorted set that is derived keeps a member at its old rank too.",
+    {
+      file: "redis/values/sorted-set.ts",
+      find: "if (old !== undefined) ordered",
+      replace: "if (false) ordered",
+    },
+  ),
 ];

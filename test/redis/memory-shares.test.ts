@@ -31,7 +31,7 @@ test("decoded collections are evicted beyond their share, and dropped in a short
     value: { kind: "list", items: ["v".repeat(600_000)] },
     expiresAtMs: 0,
   });
-  const read = (key: string) => cache.entryOf("b", key, "etag", stored);
+  const read = (key: string) => cache.entryOf("b", key, "etag", stored).value;
   const first = read("a");
   expect(read("a")).toBe(first);
   read("b");

@@ -2,7 +2,8 @@
 import type { Prng } from "../../base/prng.ts";
 import { type Command, MANY, reads, writes } from "./command.ts";
 import { matcherOf } from "../glob.ts";
-import { CommandError, type Reply, Rows } from "../reply.ts";
+import { CommandError, type Reply, Rows, Score } from "../reply.ts";
+import type { ValueOf } from "../values/typed-value.ts";
 import type { Room } from "../limits/room.ts";
 import { SYNTAX_ERROR, type Words } from "../words.ts";
 
@@ -50,16 +51,23 @@ export function scans(name: string, rowsOf: RowsOf): Command {
 }
 
 /** `key [count [option]]`: random members; with the option, also their values or scores. */
-export function picks(name: string, rowsOf: RowsOf, option?: string): Command {
+export function picks(name: string, kind: Kind, option?: string): Command {
   return reads(name, 1, option === undefined ? 2 : 3, (room, words) => {
     if (words.length === 3 && words.upper(2) !== option) throw new CommandError(SYNTAX_ERROR);
-    const rows = rowsOf(room, words);
-    if (words.length === 1) return picked(rows, 1, room.chance)[0]?.[0] ?? null;
+    const value = room.value(words.text(0), kind);
+    const members = value === undefined ? [] : [...value.items.keys()];
+    if (words.length === 1) return picked(members, 1, room.chance)[0] ?? null;
     const count = words.integer(1);
     if (count < 0) room.meter.pay(PICK_WORK * Math.min(-count, REPEATED_MAX));
-    const found = picked(rows, count, room.chance);
-    return words.upper(2) === option ? new Rows(found) : found.map(([member]) => member);
+    const found = picked(members, count, room.chance);
+    if (words.length < 3) return found;
+    return new Rows(found.map((member) => [member, besideOf(value!, member)])); // a member has a collection
   });
+}
+
+function besideOf(value: ValueOf<Kind>, member: string): Reply {
+  if (value.kind === "zset") return new Score(value.items.get(member)!);
+  return value.kind === "hash" ? value.items.get(member)! : null;
 }
 
 /** `count` different ones, or all; a negative count may repeat them. */

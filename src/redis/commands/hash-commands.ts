@@ -52,7 +52,7 @@ export const HASH_COMMANDS: readonly Command[] = [
     2,
     (room, words) => hashOf(room, words).items.get(words.text(1))?.length ?? 0,
   ),
-  picks("HRANDFIELD", rowsOf, "WITHVALUES"),
+  picks("HRANDFIELD", "hash", "WITHVALUES"),
   scans("HSCAN", rowsOf),
   { ...writes("HSET", 3, MANY, setFields), pairsFrom: 1 },
   { ...writes("HMSET", 3, MANY, setAllFields), pairsFrom: 1 },

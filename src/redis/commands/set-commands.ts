@@ -61,7 +61,7 @@ export const SET_COMMANDS: readonly Command[] = [
     const members = membersOf(room, words.text(0));
     return words.from(1).map((member) => Number(members.has(member)));
   }),
-  picks("SRANDMEMBER", rowsOf),
+  picks("SRANDMEMBER", "set"),
   scans("SSCAN", rowsOf),
   { ...reads("SINTERCARD", 2, MANY, countCommon), keys: (words) => countedKeys(words, 0) },
   writes("SADD", 2, MANY, (room, words) => {

@@ -199,7 +199,7 @@ export const SORTED_SET_COMMANDS: readonly Command[] = [
   removeRange("ZREMRANGEBYLEX", "lex"),
   pop("ZPOPMIN", false),
   pop("ZPOPMAX", true),
-  picks("ZRANDMEMBER", (room, words) => rowsOf([...scoresOf(room, words)]), "WITHSCORES"),
+  picks("ZRANDMEMBER", "zset", "WITHSCORES"),
   // The scores of a scan are strings in RESP3, too.
   scans("ZSCAN", (room, words) =>
     inOrder(scoresOf(room, words)).map(([member, score]) => [member, scoreText(score)]),

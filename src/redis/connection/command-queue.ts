@@ -167,8 +167,17 @@ export class CommandQueue {
     const keys = parsed === undefined ? keysOfMany(words) : keysOf(parsed);
     const isOnKeys = parsed !== undefined || words[0] === "EVAL";
     if (isOnKeys && keys?.length === 1) return this.#onKey(keys[0]!, parsed, words);
+    if (parsed?.command.isWrite === false && keys !== undefined && this.#isIdle) {
+      const reply = this.#bucket.read(parsed);
+      if (!(reply instanceof Promise)) return reply;
+      return this.#after(keys, () => reply);
+    }
     if (words[0]!.toUpperCase() === "PUBLISH") return this.#publish(words);
     return this.#after(keys, () => this.#now(words));
+  }
+
+  get #isIdle(): boolean {
+    return this.#lanes.size === 0 && this.#barrier === undefined;
   }
 
   /**
@@ -176,7 +185,7 @@ export class CommandQueue {
    * of. Later commands wait for its beginning, not for its reply.
    */
   #publish(words: readonly string[]): Promise<Reply> {
-    if (this.#lanes.size === 0 && this.#barrier === undefined) return this.#now(words);
+    if (this.#isIdle) return this.#now(words);
     const beginning = this.#after(undefined, async () => ({ reply: this.#now(words) }));
     return beginning.then(({ reply }) => reply);
   }

@@ -7,6 +7,7 @@ import { type Parsed, keysOf, run } from "../commands/command-table.ts";
 import type { Meter } from "./meter.ts";
 import { type Reply, Failure, Pairs, Rows, Status, textBytesOf } from "../reply.ts";
 import type { Entry, Room } from "./room.ts";
+import { hasKeptOrder } from "../values/sorted-set.ts";
 import type { StoredEntry } from "../values/stored-entry.ts";
 import { kindOf, textLengthOf } from "../values/typed-value.ts";
 
@@ -22,6 +23,10 @@ const CONSTANT = names(
 );
 /** They copy a string or a list natively, and look at none of it. */
 const COPYING = names("APPEND SETRANGE SETBIT LPUSH LPUSHX LPOP LRANGE LTRIM");
+/** They copy the names of a collection natively. */
+const PICKING = names("SRANDMEMBER HRANDFIELD ZRANDMEMBER");
+/** They search a sorted set whose order is kept, and copy a part of it. */
+const SEARCHING = names("ZRANGE ZREVRANGE ZRANGEBYSCORE ZREVRANGEBYSCORE ZCOUNT ZRANK ZREVRANK");
 
 const COMMAND_WORK = 40;
 const WORD_WORK = 12;
@@ -29,12 +34,14 @@ const WORD_BYTES_A_UNIT = 4;
 /** For each member, or each character of a string. A sorted set pays for its sort besides. */
 const MEMBER_WORK = { string: 1 / 4, list: 3, set: 8, hash: 10, zset: 6 } as const;
 const COPIED_MEMBER_WORK = { string: 1 / 16, list: 1 / 2, set: 0, hash: 0, zset: 0 } as const;
+const PICKED_MEMBER_WORK = 1 / 2;
+const SEARCHED_MEMBER_WORK = 1 / 16;
 /** For each member that `ZUNION`, `COPY` and their relatives put into a new collection. Plain sets need less. */
 const COMBINING_WORK = 24;
 const DECODED_MEMBER_WORK = 16;
 /** For each item of a reply on its way to the client, and for its bytes. */
 export const REPLY_ITEM_WORK = 16;
-const REPLY_BYTES_A_UNIT = 8;
+export const REPLY_BYTES_A_UNIT = 8;
 /** A reply is encoded by the coordinator in a buffer that grows, decoded, and encoded again for the client. */
 const REPLY_COPIES = 5;
 /** The heap bytes of a decoded item of a reply, in addition to its text. */
@@ -97,6 +104,9 @@ function workOf({ command, words }: Parsed, keys: readonly string[], room: Room)
     if (value === undefined) continue;
     const size = room.sizeOf([key]);
     if (COPYING.has(command.name)) work += size * COPIED_MEMBER_WORK[value.kind];
+    else if (PICKING.has(command.name)) work += size * PICKED_MEMBER_WORK;
+    else if (value.kind === "zset" && SEARCHING.has(command.name) && hasKeptOrder(value.items))
+      work += size * SEARCHED_MEMBER_WORK;
     else if (value.kind === "string") work += size * MEMBER_WORK.string;
     else {
       const passes = value.kind === "zset" ? Math.log2(size) : 1;

@@ -21,6 +21,24 @@ export function inOrder(scores: Scores): readonly Scored[] {
   return ordered;
 }
 
+export function hasKeptOrder(scores: Scores): boolean {
+  return KEPT_ORDERS.get(scores) !== undefined;
+}
+
+/** A copy with some other scores, which will not change any more. An order that is known is not sorted again. */
+export function withScores(scores: Map<string, number>, changed: Scores): Map<string, number> {
+  const next = new Map(scores);
+  const ordered = KEPT_ORDERS.get(scores)?.slice();
+  for (const [member, score] of changed) {
+    const old = scores.get(member);
+    next.set(member, score);
+    if (old !== undefined) ordered?.splice(rankOf(ordered, [member, old]), 1);
+    ordered?.splice(rankOf(ordered, [member, score]), 0, [member, score]);
+  }
+  KEPT_ORDERS.set(next, ordered);
+  return next;
+}
+
 const isBefore = (a: Scored, b: Scored): boolean => (a[1] === b[1] ? a[0] < b[0] : a[1] < b[1]);
 
 function sorted(scores: Scores): Scored[] {
@@ -29,10 +47,15 @@ function sorted(scores: Scores): Scored[] {
 
 /** The index of an item of `ordered`, by binary search. */
 export function rankOf(ordered: readonly Scored[], item: Scored): number {
+  return countLeading(ordered, (other) => isBefore(other, item));
+}
+
+/** @param holds is true for some first items, and false for the rest */
+function countLeading(ordered: readonly Scored[], holds: Bound): number {
   let [low, high] = [0, ordered.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (isBefore(ordered[middle]!, item)) low = middle + 1;
+    if (holds(ordered[middle]!)) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -68,7 +91,14 @@ export function between(
   const [least, most] = isReversed ? [stop, start] : [start, stop];
   const isAbove = kind === "score" ? scoreBound(least, -1) : lexBound(least, -1);
   const isBelow = kind === "score" ? scoreBound(most, 1) : lexBound(most, 1);
-  const found = ordered.filter((item) => isAbove(item) && isBelow(item));
+  // Only the members of one score are in the order of their bytes.
+  const found =
+    kind === "score"
+      ? ordered.slice(
+          countLeading(ordered, (item) => !isAbove(item)),
+          countLeading(ordered, isBelow),
+        )
+      : ordered.filter((item) => isAbove(item) && isBelow(item));
   return isReversed ? found.reverse() : found;
 }
 

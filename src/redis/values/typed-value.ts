@@ -47,8 +47,10 @@ function jsonOf(value: Exclude<Value, { readonly kind: "string" }>): string {
   return JSON.stringify([...value.items].map(jsonTextOf));
 }
 
-/** The JSON text `"name":value` of each member. */
-export function memberTexts(value: ValueOf<"hash" | "zset">): string[] {
+/** The JSON text of each member: `"name":value`, or a string. */
+export function memberTexts(value: Exclude<Value, { readonly kind: "string" }>): string[] {
+  if (value.kind === "list" || value.kind === "set")
+    return Array.from(value.items, (item) => JSON.stringify(jsonTextOf(item)));
   if (value.kind === "hash")
     return pairsOf(value.items, (text) => JSON.stringify(jsonTextOf(text)));
   return pairsOf(value.items, (score) =>

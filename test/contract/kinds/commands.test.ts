@@ -140,7 +140,7 @@ test("while a part of a bucket cannot be read, a list without a `partial` flag i
   cluster.world.run(30_000);
   expect(JSON.parse(send("GET", "/v1/kv/b").text).partial).toBe(true);
   for (const command of ["KEYS *", "DBSIZE", "SCAN 0 COUNT 100", "FLUSHDB"])
-    expect(redis("b", ...command.split(" "))).toStartWith("ERR Cannot list all keys");
+    expect(redis("b", ...command.split(" "))).toStartWith("UNAVAILABLE Cannot list all keys");
   for (const method of ["GET", "DELETE"]) expect(send(method, "/unstorage/b/:").status).toBe(503);
 });
 

@@ -138,7 +138,7 @@ export const CROWD_SCENES = {
       for (const { index } of nodes) {
         sim.request(index, `/redis/${bucket}`, {
           method: "POST",
-          body: body(index === 0 ? "x".repeat(40_000) : "x"),
+          body: body(index === 0 ? "x".repeat(80_000) : "x"),
         });
         match(
           sim.request(index, "/metrics").text,
