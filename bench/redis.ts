@@ -1,172 +1,121 @@
 /**
- * The port for clients of Redis beside redis-server: bun bench/redis.ts [--only "16 in a pipeline"] [--rounds 5] [--seconds 5] [--connections 64]
+ * A strong bucket on the Redis port beside its peers: bun bench/redis.ts [--only "top ten"] [--nodes 1,3] [--rounds 5] [--seconds 5] [--connections 48]
  *
- * `--only` selects the rows whose names contain the text. redis-benchmark counts requests and not time, so a round repeats it until
- * its runs add up to `--seconds`.
- *
- * Both acknowledge a write when it is on the disk (`appendfsync always`). The same load goes to an ordinary bucket, a
- * strong bucket and Redis, in reverse order in every other round. A ratio is the median of the rounds' ratios, with the
- * lowest and the highest. INCR of one ordinary key is also set beside the PUTs that the same node takes over HTTP.
+ * One node runs beside Kvrocks, and three beside a Valkey primary with two replicas (`redis/stores.ts`). `--only` selects
+ * the rows whose names contain the text. Every other round reverses the order. A ratio is the median of the rounds'
+ * ratios, with the lowest and the highest.
  */
 import { parseArgs } from "node:util";
-import { redisBenchmark, wrk } from "./support/load.ts";
-import { type RatePair, medianRow, printRatios } from "./support/ratios.ts";
-import { freePort } from "../test/harness/free-port.ts";
-import { startHutch, startRedis } from "./support/servers.ts";
-import { ROUND_OPTIONS } from "./support/timed-rounds.ts";
-
-if (Bun.which("redis-server") === null || Bun.which("redis-benchmark") === null) {
-  console.log("redis-server is not installed: there is nothing to measure beside");
-  process.exit(0);
-}
+import { withDirectory } from "../test/harness/node-process.ts";
+import { type Call, rateOf } from "./redis/closed-loop.ts";
+import {
+  KEY_COUNT,
+  ONE_NODE_ROWS,
+  type Row,
+  THREE_NODE_ROWS,
+  fillBoard,
+  setIn,
+} from "./redis/rows.ts";
+import {
+  type Store,
+  connectTo,
+  startHutchNodes,
+  startKvrocks,
+  startValkey,
+} from "./redis/stores.ts";
+import { type RatePair, type RatioRow, medianRow, printRatios } from "./support/ratios.ts";
+import { ROUND_OPTIONS, orderIn } from "./support/timed-rounds.ts";
 
 const { values } = parseArgs({
   options: {
     only: { type: "string", default: "" },
+    nodes: { type: "string", default: "1,3" },
     ...ROUND_OPTIONS,
-    connections: { type: "string", default: "64" },
+    connections: { type: "string", default: "48" },
   },
 });
-const ROUNDS = Number(values.rounds);
-const CONNECTIONS = Number(values.connections);
-const SECONDS = Number(values.seconds);
-/** The JIT compiler needs so much load, which the rows share. */
-const WARMUP_SECONDS = Math.min(7, SECONDS * 2);
-/** A run aims at this share of the time that is left, so that a slow run does not prolong the round much. */
-const RUN_SHARE = 0.7;
-const RUN_SECONDS_MIN = 0.15;
+const [ROUNDS, SECONDS, CONNECTIONS] = [values.rounds, values.seconds, values.connections].map(
+  Number,
+) as [number, number, number];
+/** For the JIT compiler. */
+const WARMUP_SECONDS = 2;
+const WRITERS = 4;
+const EARLIER_TERM = "GET of keys from an earlier term";
+/** The keys of one round of that row, each of which is read once. */
+const TERM_KEYS = 30_000;
 
-interface RedisLoad {
-  readonly what: string;
-  readonly test: "get" | "set" | "incr";
-  /** Of the first run, whose rate is not known. */
-  readonly requests: number;
-  readonly connections: number;
-  readonly pipeline: number;
-  /** Of the rate of redis-server. */
-  readonly goal?: number;
-}
-
-/** The buckets, in the order of their databases. */
-const KINDS = ["ordinary", "strong"] as const;
-
-interface Database {
-  readonly port: number;
-  readonly database: number;
-}
-
-const many = { connections: CONNECTIONS, pipeline: 1 } as const;
-const pipelined = { connections: CONNECTIONS, pipeline: 16, goal: 0.4 } as const;
-const COUNTING: RedisLoad = { what: "INCR of one key", test: "incr", requests: 10_000, ...many };
-const LOADS: readonly RedisLoad[] = [
-  { what: "SET", test: "set", requests: 10_000, ...many, goal: 0.7 },
-  { what: "GET", test: "get", requests: 30_000, ...many, goal: 0.7 },
-  { what: "SET, 16 in a pipeline", test: "set", requests: 30_000, ...pipelined },
-  { what: "GET, 16 in a pipeline", test: "get", requests: 100_000, ...pipelined },
-  COUNTING,
-  {
-    what: "INCR of one key, 1,000 in a pipeline",
-    test: "incr",
-    requests: 50_000,
-    connections: 1,
-    pipeline: 1000,
-  },
-];
-
-const selected = LOADS.filter(({ what }) => what.includes(values.only));
-if (selected.length === 0) {
-  const names = LOADS.map(({ what }) => `"${what}"`).join(", ");
-  throw new Error(`Cannot select "${values.only}": want a part of one of ${names}`);
-}
-
-const redisPort = freePort();
-const hutch = await startHutch([
-  "--redis-port",
-  String(redisPort),
-  "--redis-buckets",
-  KINDS.join(),
-  "--peer",
-  `127.0.0.1:${freePort()}`,
-]);
-const redis = await startRedis(false);
-for (const kind of KINDS) {
-  const body = JSON.stringify({ strong: kind === "strong" });
-  const made = await fetch(`${hutch.url}/v1/buckets/${kind}`, { method: "PUT", body });
-  if (!made.ok) throw new Error(`Cannot make the ${kind} bucket: ${await made.text()}`);
-}
-const buckets = KINDS.map((_, database): Database => ({ port: redisPort, database }));
-const peer: Database = { port: redis.port, database: 0 };
-const databases = [...buckets, peer];
-
-// A GET finds its key, also where no row of SET is selected.
-for (const database of databases)
-  await redisBenchmark(database, "set", CONNECTIONS, 60_000, false, 16);
-
-/** By database and row. */
-const lastRates = new Map<string, number>();
-
-async function rateOf(target: Database, load: RedisLoad, seconds: number): Promise<number> {
-  const { what, test, connections, pipeline } = load;
-  const name = `${target.port} ${target.database} ${what}`;
-  let [answered, spent] = [0, 0];
-  do {
-    const last = lastRates.get(name);
-    const aim = Math.max(RUN_SECONDS_MIN, (seconds - spent) * RUN_SHARE);
-    const wanted = last === undefined ? load.requests : last * aim;
-    const requests = Math.ceil(wanted / pipeline) * pipeline;
-    const rate = await redisBenchmark(target, test, connections, requests, false, pipeline);
-    lastRates.set(name, rate);
-    answered += requests;
-    spent += requests / rate;
-  } while (spent < seconds);
-  return answered / spent;
-}
-
-/** Returns the rates in the order of `databases`. */
-async function inTurn(load: RedisLoad, seconds: number, isOwnFirst: boolean): Promise<number[]> {
-  const rates: number[] = [];
-  for (const database of isOwnFirst ? databases : databases.toReversed())
-    rates.push(await rateOf(database, load, seconds));
-  return isOwnFirst ? rates : rates.toReversed();
-}
-
-async function putRate(seconds: number): Promise<number> {
-  const load = { method: "PUT", keyCount: 10_000, valueBytes: 100, isPinned: false } as const;
-  const { rate, errors } = await wrk(hutch, {
-    ...load,
-    connections: CONNECTIONS,
-    seconds: Math.ceil(seconds),
-  });
-  if (errors > 0) throw new Error(`${errors} PUTs were answered with errors`);
+async function run(
+  store: Store,
+  call: Call,
+  limit: Parameters<typeof rateOf>[2],
+  count = CONNECTIONS,
+): Promise<number> {
+  const connections = await connectTo(store, count);
+  const rate = await rateOf(connections, call, limit);
+  for (const connection of connections) connection.close();
   return rate;
 }
 
-const rounds = new Map<RedisLoad, number[][]>(selected.map((load) => [load, []]));
-const besidePuts: RatePair[] = [];
-for (const load of selected) {
-  for (const bucket of buckets) await rateOf(bucket, load, WARMUP_SECONDS / selected.length);
-  await rateOf(peer, load, 0);
-  if (load === COUNTING) await putRate(WARMUP_SECONDS / 2);
+async function rateOfRow(
+  store: Store,
+  { call, isWrite, beside, weight = 1 }: Row,
+  seconds: number,
+): Promise<number> {
+  const whole: Call = isWrite === true ? (count) => [...call(count), ...store.afterWrite] : call;
+  const [rate] = await Promise.all([
+    run(store, whole, { seconds }),
+    beside && run(store, beside, { seconds }, WRITERS),
+  ]);
+  return weight * rate;
 }
-for (let round = 0; round < ROUNDS; round++)
-  for (const [load, results] of rounds) {
-    const rates = await inTurn(load, SECONDS, round % 2 === 0);
-    results.push(rates);
-    if (load === COUNTING) besidePuts.push([rates[0]!, await putRate(SECONDS)]);
-  }
-await hutch.stop();
-await redis.stop();
 
-printRatios(
-  `one node on the port for Redis, ${CONNECTIONS} connections, ${ROUNDS} rounds of ${SECONDS} s`,
-  [
-    ...[...rounds].flatMap(([{ what, goal }, results]) =>
-      KINDS.map((kind, index) => {
-        const pairs = results.map((rates): RatePair => [rates[index]!, rates.at(-1)!]);
-        const ownGoal = kind === "ordinary" ? goal : undefined;
-        return medianRow(`${what}, ${kind}`, pairs, "redis-server, appendfsync always", ownGoal);
-      }),
-    ),
-    ...(rounds.has(COUNTING) ? [medianRow(COUNTING.what, besidePuts, "PUT over HTTP", 0.5)] : []),
-  ],
-);
+async function compare(own: Store, peer: Store, all: readonly Row[]): Promise<RatioRow[]> {
+  const rows = all.filter(({ what }) => what.includes(values.only));
+  for (const store of [own, peer]) {
+    await run(store, setIn("key"), { countMax: KEY_COUNT });
+    await run(store, fillBoard, { countMax: 1 });
+    for (const row of rows) await rateOfRow(store, row, store === own ? WARMUP_SECONDS : 0.2);
+  }
+  const rounds = new Map(rows.map((row) => [row, [] as RatePair[]]));
+  for (let round = 0; round < ROUNDS; round++)
+    for (const [row, pairs] of rounds) {
+      const rates = new Map<Store, number>();
+      for (const store of orderIn(round, [own, peer]))
+        rates.set(store, await rateOfRow(store, row, SECONDS));
+      pairs.push([rates.get(own)!, rates.get(peer)!]);
+    }
+  return [...rounds].map(([{ what, goal }, pairs]) => medianRow(what, pairs, peer.name, goal));
+}
+
+/** A restart ends the terms. Both sets of keys are in SSTables or in the memtable, as a node would have them. */
+async function compareTerms(own: Store & { restart(): Promise<void> }): Promise<RatioRow> {
+  const countMax = (ROUNDS + 1) * TERM_KEYS;
+  await run(own, setIn("earlier"), { countMax });
+  await own.restart();
+  await run(own, setIn("current"), { countMax });
+  const pairs: RatePair[] = [];
+  for (let round = 0; round <= ROUNDS; round++) {
+    const rates = new Map<string, number>();
+    for (const prefix of orderIn(round, ["earlier", "current"])) {
+      const get: Call = (count) => [["GET", `${prefix}:${round * TERM_KEYS + count}`]];
+      rates.set(prefix, await run(own, get, { countMax: TERM_KEYS }));
+    }
+    if (round > 0) pairs.push([rates.get("earlier")!, rates.get("current")!]);
+  }
+  return medianRow(EARLIER_TERM, pairs, "keys of this term", 0.9);
+}
+
+for (const count of values.nodes.split(",").map(Number))
+  await withDirectory(async (directory) => {
+    const own = await startHutchNodes(count, directory);
+    const peer = await (count === 1 ? startKvrocks() : startValkey());
+    const rows = await compare(own, peer, count === 1 ? ONE_NODE_ROWS : THREE_NODE_ROWS);
+    await peer.stop();
+    if (count === 1 && EARLIER_TERM.includes(values.only)) rows.push(await compareTerms(own));
+    await own.stop();
+    const nodes = count === 1 ? "one node" : `${count} nodes`;
+    printRatios(
+      `${nodes} on the Redis port, ${CONNECTIONS} connections, ${ROUNDS} rounds of ${SECONDS} s`,
+      rows,
+    );
+  });

@@ -104,11 +104,19 @@ const SYNCED = ["--appendonly", "yes", "--appendfsync", "always"];
 
 /** @param how it keeps what it is given; left out: on disk before it answers */
 export function startRedis(isPinned: boolean, how: readonly string[] = SYNCED): Promise<Server> {
+  return startRespServer("redis-server", ["--save", "", ...how], isPinned);
+}
+
+/** A program with the options of redis-server, in a directory of its own. */
+export function startRespServer(
+  program: string,
+  options: readonly string[],
+  isPinned = false,
+): Promise<Server> {
   const directory = mkdtempSync(join(tmpdir(), "hutch-bench-redis-"));
   const port = freePort();
-  const options = ["--save", "", "--dir", directory, ...how];
   return start(
-    ["redis-server", "--port", String(port), "--bind", "127.0.0.1", ...options],
+    [program, "--port", String(port), "--bind", "127.0.0.1", "--dir", directory, ...options],
     port,
     () => isListening(port),
     () => rmSync(directory, { recursive: true, force: true }),
