@@ -165,7 +165,7 @@ describe("hutch buckets and snapshot", () => {
 
   test("a snapshot has buckets of every kind: a cache comes back empty, one that is read only with its keys", async () => {
     const saved = join(directory, "every-kind");
-    await run("buckets", "set", "pages", "--cache", "1MiB", "--ttl", "60");
+    await run("buckets", "set", "pages", "--cache", "1MiB", "--ttl", "3600");
     await run("put", "pages/home", "1");
     await run("buckets", "set", "names", "--strong", "true");
     await run("put", "names/ann", "1");
@@ -185,7 +185,7 @@ describe("hutch buckets and snapshot", () => {
         const pages = JSON.parse(
           (await hutch(["buckets", "show", "pages", "--json"], there)).stdout,
         );
-        expect(pages).toMatchObject({ cache: { bytesMax: 1024 * 1024 }, ttl: 60 });
+        expect(pages).toMatchObject({ cache: { bytesMax: 1024 * 1024 }, ttl: 3600 });
       }
       // What the cache holds is nobody's to take away.
       expect((await run("get", "pages/home")).stdout).toBe("1");
