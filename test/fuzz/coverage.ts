@@ -53,6 +53,9 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "cli/serve/config-print.ts": "reads back what it printed",
   "backup/transfer/bookmark.ts":
     "a place that it noted itself; whatever cannot be read is the beginning",
+  "backup/restore/long-line.ts":
+    "`JSON.parse`; a line that it cannot read goes to the node as it is",
+  "cluster/links/far-cluster.ts": "rows of the table, and one string of an error by `JSON.parse`",
   "backup/restore/large-digests.ts": "a line that a node has just accepted",
   "cli/console/key-file.ts parseSecretFile": "a file, by the parser that it is handed",
   "cli/console/key-file.ts readKeyFile": "a file, by `parseKeyFile`",

@@ -108,7 +108,7 @@ describe("hutch sim", () => {
       [["--plan", "none.json", "--seed", "1"], 64, "cannot be used with"],
       [["--set", "hint-windw=1s"], 64, "hint-window"],
       [["--nodes", "0"], 78, "from 1 to"],
-      [["--set", "w=4"], 78, "w is 4 and n is 3"],
+      [["--set", "n=0"], 78, "0 is outside 1 to 15"],
     ];
     for (const [args, exitCode, text] of refusals) {
       const refused = await hutch(["sim", ...args]);
