@@ -73,7 +73,10 @@ export class Refused extends CommandError {}
 /** As older clients get it. */
 export function flatItems(reply: Pairs | Rows | readonly Reply[]): readonly Reply[] {
   if (reply instanceof Pairs) return reply.items;
-  return reply instanceof Rows ? reply.rows.flat() : reply;
+  if (!(reply instanceof Rows)) return reply;
+  const items: Reply[] = [];
+  for (const row of reply.rows) for (const item of row) items.push(item);
+  return items;
 }
 
 export const OK = new Status("OK");

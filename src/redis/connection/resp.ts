@@ -7,8 +7,8 @@
  */
 import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { concatBytes } from "../../base/bytes.ts";
-import { byteText, appendByteText } from "../byte-text.ts";
-import { Failure, OK, Pairs, Rows, Score, Status, scoreText } from "../reply.ts";
+import { byteText, writeByteText } from "../byte-text.ts";
+import { Failure, OK, Pairs, Rows, Score, Status, flatItems, scoreText } from "../reply.ts";
 import { Members, NO_LIST, Pushes, type RespReply } from "./resp-shapes.ts";
 
 export type RespVersion = 2 | 3;
@@ -302,7 +302,7 @@ function writePushes(writer: ByteWriter, { frames }: Pushes, version: RespVersio
 }
 
 function itemsOf(reply: RespList, version: RespVersion): readonly RespReply[] {
-  if (reply instanceof Rows) return version === 3 ? reply.rows : reply.rows.flat();
+  if (reply instanceof Rows) return version === 3 ? reply.rows : flatItems(reply);
   return reply instanceof Pairs || reply instanceof Members ? reply.items : reply;
 }
 
@@ -312,13 +312,25 @@ function oneLine(text: string): string {
 }
 
 function writeLine(writer: ByteWriter, line: string): void {
-  appendByteText(writer, line);
-  writer.u8(RETURN);
-  writer.u8(NEWLINE);
+  writer.reserve(line.length + 2);
+  writer.length = putLine(writer.buffer, writer.length, line);
 }
 
+/** @returns the offset after the line */
+function putLine(buffer: Uint8Array, at: number, line: string): number {
+  const end = at + line.length;
+  writeByteText(buffer, at, line);
+  buffer[end] = RETURN;
+  buffer[end + 1] = NEWLINE;
+  return end + 2;
+}
+
+/** Of the short texts, of which a list may have very many. */
+const TEXT_HEADS = Array.from({ length: 256 }, (_, length) => `$${length}`);
+
 function writeText(writer: ByteWriter, text: string): void {
-  writer.u8(DOLLAR);
-  writeLine(writer, String(text.length));
-  writeLine(writer, text);
+  const head = TEXT_HEADS[text.length] ?? `$${text.length}`;
+  writer.reserve(head.length + text.length + 4);
+  const { buffer } = writer;
+  writer.length = putLine(buffer, putLine(buffer, writer.length, head), text);
 }

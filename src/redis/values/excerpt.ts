@@ -82,7 +82,7 @@ function namedMembers(
   let other = 0;
   while (other < indexed.memberCount && names.has(indexed.nameAt(other))) other++;
   if (other === indexed.memberCount) return undefined;
-  const spans = [...names, indexed.nameAt(other)].flatMap((name) => indexed.spansOf(name));
+  const spans = [indexed.spanAt(other), ...[...names].flatMap((name) => indexed.spansOf(name))];
   spans.sort((a, b) => a.start - b.start);
   const texts = spans.map(({ start, end }) => indexed.json.slice(start, end));
   const entry = entryOf({ ...stored, bytes: utf8(indexed.enclosed(texts)) })!; // it is given one

@@ -76,6 +76,11 @@ export class IndexedText {
     return byteTextOfJson(this.#quotedNameAt(index).slice(1, -1));
   }
 
+  spanAt(index: number): Span {
+    const [start, next] = [this.#starts[index]!, this.#starts[index + 1]!];
+    return { name: this.nameAt(index), start, end: next - 1 };
+  }
+
   #quotedNameAt(index: number): string {
     const start = this.#starts[index]!;
     return this.json.slice(start, this.json.indexOf('"', start + 1) + 1);
@@ -91,7 +96,7 @@ export class IndexedText {
       // Names often share a prefix, so their ends are compared first.
       let at = quoted.length - 1;
       while (at > 0 && json.charCodeAt(start + at) === quoted.charCodeAt(at)) at--;
-      if (at === 0) spans.push({ name, start, end: starts[index + 1]! - 1 });
+      if (at === 0) spans.push(this.spanAt(index));
     }
     return spans;
   }
