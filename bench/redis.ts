@@ -17,6 +17,7 @@ import {
   setIn,
 } from "./redis/rows.ts";
 import {
+  type HutchNodes,
   type Store,
   connectTo,
   startHutchNodes,
@@ -87,12 +88,13 @@ async function compare(own: Store, peer: Store, all: readonly Row[]): Promise<Ra
   return [...rounds].map(([{ what, goal }, pairs]) => medianRow(what, pairs, peer.name, goal));
 }
 
-/** A restart ends the terms. Both sets of keys are in SSTables or in the memtable, as a node would have them. */
-async function compareTerms(own: Store & { restart(): Promise<void> }): Promise<RatioRow> {
+/** A restart ends the terms. Both sets of keys are in SSTables. */
+async function compareTerms(own: HutchNodes): Promise<RatioRow> {
   const countMax = (ROUNDS + 1) * TERM_KEYS;
   await run(own, setIn("earlier"), { countMax });
   await own.restart();
   await run(own, setIn("current"), { countMax });
+  await own.flush();
   const pairs: RatePair[] = [];
   for (let round = 0; round <= ROUNDS; round++) {
     const rates = new Map<string, number>();

@@ -5,6 +5,7 @@ import { freePort } from "../../test/harness/free-port.ts";
 import { ClusterProcess } from "../../test/harness/node-process.ts";
 import { required } from "../../test/harness/prerequisites.ts";
 import { until } from "../../test/harness/until.ts";
+import { flushNode } from "../shapes/contestants.ts";
 import { startRespServer } from "../support/servers.ts";
 import { type Call, Connection } from "./closed-loop.ts";
 
@@ -17,6 +18,12 @@ export interface Store {
   stop(): Promise<void>;
 }
 
+export interface HutchNodes extends Store {
+  restart(): Promise<void>;
+  /** Writes the memtables to SSTables. */
+  flush(): Promise<void>;
+}
+
 export function connectTo({ ports }: Store, count: number): Promise<Connection[]> {
   return Promise.all(
     Array.from({ length: count }, (_, at) => Connection.open(ports[at % ports.length]!)),
@@ -24,10 +31,7 @@ export function connectTo({ ports }: Store, count: number): Promise<Connection[]
 }
 
 /** With default settings, so the first write makes the bucket strong. */
-export async function startHutchNodes(
-  count: number,
-  directory: string,
-): Promise<Store & { restart(): Promise<void> }> {
+export async function startHutchNodes(count: number, directory: string): Promise<HutchNodes> {
   const ports = Array.from({ length: count }, () => freePort());
   const argsOf = (index: number): string[] => ["--redis-port", `${ports[index]}`];
   const cluster = await ClusterProcess.start(count, directory, { argsOf });
@@ -38,7 +42,11 @@ export async function startHutchNodes(
       await cluster.restart(index);
     }
   };
-  return { name: "hutch", ports, afterWrite: [], stop: () => cluster.stop(), restart };
+  const flush = async (): Promise<void> => {
+    for (const { hostname, port } of cluster.urls.map((url) => new URL(url)))
+      await flushNode({ hostname, port: Number(port) });
+  };
+  return { name: "hutch", ports, afterWrite: [], stop: () => cluster.stop(), restart, flush };
 }
 
 export async function startKvrocks(): Promise<Store> {
