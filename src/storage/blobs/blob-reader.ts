@@ -1,4 +1,5 @@
 /** Reads values out of blobs, each verified. */
+import { SecondChanceCache } from "../../base/collections/second-chance.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { fileName } from "../file-names.ts";
 import { BLOCKS_PER_TABLE_MAX, BlockCache } from "../table/block-cache.ts";
@@ -18,6 +19,7 @@ import type { CacheProbe } from "../cold/cache-probe.ts";
 const OPEN_FILES_MAX = 64;
 /** The chunks of a download are larger, and would only displace other entries. */
 const CACHED_VALUE_BYTES_MAX = 512 * 1024;
+const HOT_BYTES_MAX = 4 * CACHED_VALUE_BYTES_MAX;
 /** No section is shorter, so an offset in this unit identifies a value in the cache. */
 const SECTION_BYTES_MIN = 16;
 
@@ -30,6 +32,8 @@ export class BlobReader {
   private readonly cache: BlockCache;
   /** The `tableKey` of each blob that has had a value in the cache. */
   private readonly cacheKeys = new Map<number, number>();
+  /** Each hit in the block cache costs a copy, so readers share the latest copies. A stored value never changes. */
+  readonly #hot = new SecondChanceCache<number, Uint8Array>(HOT_BYTES_MAX);
 
   /** @param openFilesMax beyond it, the least recently read file is closed */
   constructor(
@@ -63,8 +67,13 @@ export class BlobReader {
     if (!isWorthKeeping || index >= BLOCKS_PER_TABLE_MAX) return this.read(reference);
     const cacheKey = this.cacheKeys.get(blobId) ?? this.cache.tableKey();
     this.cacheKeys.set(blobId, cacheKey);
+    const hot = this.#hot.get(cacheKey + index);
+    if (hot !== undefined) return hot;
     const kept = this.cache.get(cacheKey, index);
-    if (kept !== undefined) return kept;
+    if (kept !== undefined) {
+      this.#hot.set(cacheKey + index, kept, kept.length);
+      return kept;
+    }
     const value = this.read(reference);
     this.cache.add(cacheKey, index, value);
     return value;

@@ -117,6 +117,20 @@ test("large values are read as they were written, through compactions and restar
   await second.close();
 });
 
+test("readers of a hot value share one copy, and get the new one after a write", async () => {
+  const opened = await open(new SimDisk({ seed: "blobs" }), {
+    ...OPTIONS,
+    blockCacheBytes: 2 ** 22,
+  });
+  const get = (i) => opened.store.get(utf8(keyOf(i))).value;
+  for (const version of [0, 1]) {
+    await fill(opened, 0, COUNT, version);
+    for (let pass = 0; pass < 3; pass++) expect(shown(opened)).toEqual(all(0, version));
+    expect(get(1).buffer).toBe(get(1).buffer);
+  }
+  await opened.close();
+});
+
 test("a blob goes when nothing refers to it, but not before the last reader", async () => {
   const disk = new SimDisk({ seed: "blobs" });
   const opened = await open(disk);
