@@ -207,7 +207,7 @@ async function checkCommands(programs: readonly string[], urls: readonly string[
       ]);
       for (const name of Object.keys(BUCKETS)) expect(buckets).toContain(name);
       expect(status).toContain("3 up, 0 suspect, 0 down");
-      expect(doctor).not.toMatch(/node-down|node-not-checked|node-too-old/);
+      expect(doctor).not.toMatch(/node-down|node-not-checked/);
     }
 }
 

@@ -137,13 +137,10 @@ test("rollback: a gap between two lines, and the refusal that follows, are not t
   expect(starts.slice(1)).toEqual(["a", "a"]);
 });
 
-test("rollback: a backup that is out of order, and an older node, are refused", async () => {
+test("rollback: a backup that is out of order is refused", async () => {
   const { put, save, send } = oneNode();
   for (const key of ["a", "b"]) put(key);
   const reversed = save().match(/.*\n/g)!.reverse().join("");
-  const failure = (through: Send) =>
-    rollBack(through, "b", reversed, { isDryRun: true }).catch(String);
-  expect(await failure(send)).toContain("not in order");
-  const older: Send = (url, request) => send(url.replace("details=", "unknown="), request);
-  expect(await failure(older)).toContain("older version");
+  const failure = await rollBack(send, "b", reversed, { isDryRun: true }).catch(String);
+  expect(failure).toContain("not in order");
 });

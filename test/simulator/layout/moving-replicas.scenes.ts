@@ -377,7 +377,7 @@ function dataMustFit(seed: number): void {
   const post = (path: string, body: object = {}) =>
     sendJson(cluster, "POST", `/v1/cluster/${path}`, body);
   const changes = [{ id: "n4", action: "leave" }];
-  const objection = /Cannot move about 0.\d MiB to node ..n2/;
+  const objection = /Cannot move about \d{3}\.\d KiB to node ..n2/;
   leaveRoom(200_000);
   match(post("nodes/n4/leave").text, objection);
   match(post("layout/stage", { changes }).text, objection);

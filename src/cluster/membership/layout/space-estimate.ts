@@ -101,10 +101,7 @@ interface Movement {
   readonly lost: ReadonlyMap<NodeId, readonly number[]>;
 }
 
-/**
- * The nodes for which `next` cannot begin. A member that does not report is no obstacle, and neither is a joining node
- * of a release without the report.
- */
+/** The nodes for which `next` cannot begin. A member that does not report is no obstacle. */
 export async function shortagesOf(
   node: EstimatingNode,
   next: Layout,

@@ -7,6 +7,7 @@ import { ViewHolder } from "../../../../src/cluster/local/view/view-holder.ts";
 import type { ClusterReport } from "../../../../src/cluster/interface/admin/cluster-report.ts";
 import type { ChangeSummary } from "../../../../src/administration/reports.ts";
 import { LayoutOperations } from "../../../../src/cluster/interface/admin/layout-operations.ts";
+import { OUTAGE_REPORT } from "../../../../src/cluster/membership/layout/removal-conditions.ts";
 import type { Liveness, Member } from "../../../../src/gossip/member.ts";
 import { assignLayout } from "../../../../src/ring/assignment.ts";
 import { LayoutState } from "../../../../src/ring/layout-state.ts";
@@ -59,9 +60,9 @@ function setUp({ names = ["n1", "n2", "n3", "n4"], n = 3 } = {}) {
     ranges: { unflushedBytes: 0 },
     spareBytes: Infinity,
   });
-  // The other nodes respond, but report no disk space.
-  node.cluster.relay.call = () =>
-    Promise.reject(new HutchError("not-implemented", "Cannot report"));
+  const disk = { storedBytes: BYTES, spareBytes: 2 ** 40 };
+  const body = OUTAGE_REPORT.encode({ down: [], layoutHash: 0, copiesVersion: 0, ...disk });
+  node.cluster.relay.call = async () => ({ kind: "outage", body });
   const operations = new LayoutOperations(node, REPORT, jobs, control as never);
   return { operations, control, clock, jobs, layout, members: byId };
 }
