@@ -73,8 +73,8 @@ export const QUICK_UPDATES: readonly PlantedBug[] = [
   }),
   bug("excerpt-empties-collection", "The removal of the named members deletes all others.", {
     file: "redis/values/excerpt.ts",
-    find: "[...names, indexed.nameAt(other)]",
-    replace: "[...names]",
+    find: "[indexed.spanAt(other), ...[...names]",
+    replace: "[...[...names]",
   }),
   bug("index-misses-shift", "The index of the next version keeps the offsets of the last.", {
     file: "redis/values/indexed-text.ts",

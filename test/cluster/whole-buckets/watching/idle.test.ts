@@ -1,6 +1,5 @@
 /** Where nothing is written, a watcher costs next to nothing, and one that has gone nothing at all. */
 import { expect, test } from "bun:test";
-import { HutchError } from "../../../../src/base/errors.ts";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../../../src/base/bytes.ts";
 import { ChangeFeed } from "../../../../src/cluster/whole-buckets/watching/change-feed.ts";
 import { BucketFeed } from "../../../../src/cluster/whole-buckets/watching/bucket-feed.ts";
@@ -77,13 +76,13 @@ test("a node that has an answer at once, always, is not asked without a pause", 
   await node.close();
 });
 
-test("a watch does not begin where a node cannot be asked at all, and asks nobody then", async () => {
+test("a watch does not begin where its feed fails, and asks nobody then", async () => {
   const { node, waitsIn } = await start();
   const atRest = await waitsIn(60);
   const watch = watchOf(node, async () => {
-    throw new HutchError("not-implemented", "An older program");
+    throw new Error("A defect");
   });
-  expect(await codeOf(watch.open())).toBe("not-implemented");
+  expect(await codeOf(watch.open())).toBe("internal");
   expect(await waitsIn(60)).toBe(atRest);
   await node.close();
 });
