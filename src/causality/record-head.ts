@@ -1,9 +1,9 @@
 /** Reads what a listing needs from the first bytes of the most common record: one value or tombstone, no metadata. */
 import { ByteReader } from "../base/encoding/byte-reader.ts";
-import { HAS_CONTENT_TYPE, HAS_EXPIRY, SPELLED_OUT, TOMBSTONE_KIND } from "./payload.ts";
+import { HAS_CONTENT_TYPE, HAS_EXPIRY, HAS_HLC, SPELLED_OUT, TOMBSTONE_KIND } from "./payload.ts";
 import { ONE_VALUE, PLAIN_HEAD_BYTES } from "./record.ts";
 
-const SIMPLE_FLAGS = TOMBSTONE_KIND | HAS_EXPIRY | HAS_CONTENT_TYPE;
+const SIMPLE_FLAGS = TOMBSTONE_KIND | HAS_HLC | HAS_EXPIRY | HAS_CONTENT_TYPE;
 const LAST_OF_VARINT_END = 0x80;
 
 /** One object serves any number of records. */
@@ -21,11 +21,13 @@ export class RecordHead {
     if ((flags & ~SIMPLE_FLAGS) !== 0) return false;
     this.isTombstone = (flags & TOMBSTONE_KIND) !== 0;
     this.expiresAtMs = 0;
+    if ((flags & HAS_HLC) !== 0) at = endOfVarint(record, at, end);
     if ((flags & HAS_EXPIRY) !== 0) {
-      const reader = new ByteReader(record, at, end);
-      this.expiresAtMs = reader.varint();
-      at = reader.offset;
+      const expiryAt = at;
+      at = endOfVarint(record, at, end);
+      if (at <= end) this.expiresAtMs = new ByteReader(record, expiryAt, end).varint();
     }
+    if (at > end) return false;
     if ((flags & HAS_CONTENT_TYPE) !== 0) {
       if (at + 2 > end) return false;
       if (record[at++] === SPELLED_OUT) {
@@ -40,4 +42,11 @@ export class RecordHead {
   isDead(nowMs: number): boolean {
     return this.isTombstone || (this.expiresAtMs !== 0 && this.expiresAtMs <= nowMs);
   }
+}
+
+/** Beyond `end` if the varint at `start` is cut off. */
+function endOfVarint(bytes: Uint8Array, start: number, end: number): number {
+  let at = start;
+  while (at < end && bytes[at]! >= LAST_OF_VARINT_END) at++;
+  return at + 1;
 }

@@ -11,6 +11,7 @@ import {
   decodeSingle,
   encodeRecord,
 } from "../../src/causality/record.ts";
+import { RecordHead } from "../../src/causality/record-head.ts";
 import { recordFromJson, recordToJson } from "../../src/causality/record-json.ts";
 import { merge } from "../../src/causality/siblings.ts";
 import { etagOf, etagOfSingle } from "../../src/causality/state-hash.ts";
@@ -228,4 +229,28 @@ test("the ETag of a one-value state is the same by both ways of making it", () =
   ];
   expect(etagOfSingle(ME, 9)).toBe(etagOf(record));
   expect(etagOfSingle(ME, 9)).toMatch(/^[0-9a-f]{16}$/);
+});
+
+test("the head of a record says what the whole does, wherever it is cut off", () => {
+  const head = new RecordHead();
+  const payloads = fc.record({
+    hlc: fc.constantFrom(7, 300, 2 ** 52),
+    expiresAtMs: fc.constantFrom(0, 1, 1.8e12),
+    contentType: fc.constantFrom("", "text/plain", "application/vnd.hutch.hash+json"),
+  });
+  fc.assert(
+    fc.property(payloads, fc.boolean(), (fields, isDeleted) => {
+      const { hlc, expiresAtMs } = fields;
+      const payload = isDeleted
+        ? { ...tombstone(hlc), expiresAtMs }
+        : { ...value("tea", hlc), ...fields };
+      const bytes = encode([{ actor: ME, counterMax: 7, values: [{ counter: 7, payload }] }]);
+      const whole = [isDeleted, expiresAtMs, bytes.length - payload.value.length];
+      for (let end = 0; end <= bytes.length; end++)
+        if (head.read(bytes.slice(0, end), 0, end))
+          expect([head.isTombstone, head.expiresAtMs, head.bytes]).toEqual(whole);
+        else expect(end).toBeLessThan(bytes.length);
+    }),
+    { seed: 1 },
+  );
 });

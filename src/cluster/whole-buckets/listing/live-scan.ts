@@ -83,10 +83,11 @@ export class LiveScan extends BucketScan {
     const iterator = this.first();
     const head = this.#head;
     const blobHead = iterator.blobHead();
-    const bytes = blobHead ?? iterator.valueBytes;
+    const isInHead = blobHead !== undefined && head.read(blobHead, 0, blobHead.length);
+    const bytes = isInHead ? blobHead : iterator.valueBytes;
     const { valueStart, valueEnd } = iterator;
-    if (!head.read(bytes, valueStart, blobHead?.length ?? valueEnd))
-      return this.#ofAnyRecord(super.value);
+    // The form of a summary must not depend on where a replica stores the record.
+    if (!isInHead && !head.read(bytes, valueStart, valueEnd)) return this.#ofAnyRecord(super.value);
     if (head.isDead(this.#nowMs)) return this.#dead();
     if (!this.#isForNames) return super.value;
     return summaryOfSingle(bytes, valueStart, valueEnd - valueStart - head.bytes, head.expiresAtMs);
