@@ -486,7 +486,7 @@ describe("export and import", () => {
     const f = fixture();
     const body = Buffer.from("key,value\na,1\nb,M\xfcller\n", "latin1");
     const problem = await problemOf(await f.send("POST /v1/import/demo", body), 400, "bad-request");
-    expect(problem).toMatchObject({ imported: 0, detail: expect.stringContaining("line 3") });
+    expect(problem).toMatchObject({ imported: 0, detail: expect.stringContaining("?encoding=") });
     expect(f.kv.writeCount).toBe(0);
   });
 

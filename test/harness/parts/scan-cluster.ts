@@ -166,8 +166,6 @@ export class ScanCluster implements Peers {
   next: Layout | undefined = undefined;
   /** Peers answer with no more than this at a time. */
   peerPageKeys = Infinity;
-  /** The protocol version of the peers; 0 for unknown. */
-  version = VERSIONS.max;
   /** The single keys that peers were asked for. */
   readCount = 0;
   inFlightMax = 0;
@@ -290,8 +288,8 @@ export class ScanCluster implements Peers {
     };
   }
 
-  versionsOf(): { min: number; max: number } | undefined {
-    return this.version === 0 ? undefined : { min: 1, max: this.version };
+  versionsOf(): typeof VERSIONS {
+    return VERSIONS;
   }
 
   latencyP95Ms(): undefined {

@@ -58,14 +58,9 @@ const shown = ({ key, state, ...rest }) =>
     state?.siblings.map(({ value }) => utf8Text(value)),
   ]);
 
-export async function comparePages(
-  seed: number,
-  nodeCount: number,
-  version?: number,
-): Promise<void> {
+export async function comparePages(seed: number, nodeCount: number): Promise<void> {
   const prng = new Prng(`joined-pages/${seed}`);
   const cluster = await ScanCluster.start(randomLayout(prng, nodeCount, 16, 3));
-  cluster.version = version ?? cluster.version;
   const bucket = testBucket({ conflicts: seed % 2 === 0 ? "lww" : "siblings" });
   const join = (a, b) =>
     bucket.properties.conflicts === "lww" ? collapse(merge(a, b)) : merge(a, b);
