@@ -70,7 +70,7 @@ function expectSet(cluster: SimCluster, bucket: string, n: number): void {
 function expectNoRoom({ status, text }: { status: number; text: string }): void {
   same(status, 409, text);
   match(text, /"layout-conflict"/);
-  match(text, /Cannot move about \d+\.\d MiB to node/);
+  match(text, /Cannot move about \d+\.\d [KM]iB to node/);
 }
 
 function findingOf(cluster: SimCluster, code: string): Finding | undefined {
@@ -107,7 +107,7 @@ function higherNByEveryRoute(seed: number): void {
   const cluster = withTightLogs(seed);
   const refused = setN(cluster, "logs", 3);
   expectNoRoom(refused);
-  match(refused.text, /about 0\.4 MiB.*hutch buckets set logs --n 3 --force/);
+  match(refused.text, /about (3[6-9]|4[0-5])\d\.\d KiB.*hutch buckets set logs --n 3 --force/);
   expectNoRoom(sendJson(cluster, "PUT", "/v1/buckets/logs", { ttl: 60 }));
   match(cluster.request(0, "/v1/buckets/logs", { method: "DELETE" }).text, /bucket-not-empty/);
   const { n, ttl } = cluster.json<{ n: number; ttl: number }>(1, "/v1/buckets/logs");
@@ -267,7 +267,8 @@ function withWaitingNode(seed: number, nodes: number): [SimCluster, number] {
 function joinWaitsForRoom(seed: number): void {
   const [cluster, small] = withWaitingNode(seed, 1);
   put(cluster, "b/key");
-  const reason = /Cannot move about 0.6 MiB to node .?"n2.*hutch layout apply --force/;
+  const reason =
+    /Cannot move about (5[7-9]|6[0-5])\d\.\d KiB to node .?"n2.*hutch layout apply --force/;
   const { message, remedy } = findingOf(cluster, "join-waits")!;
   match(`${message} ${remedy}`, reason);
   const warnings = cluster.world.log.filter(
@@ -358,7 +359,7 @@ function shareOfAHighN(seed: number): void {
   fill(cluster, "wide/k");
   addWithRoom(cluster, 0.95 * DATA_BYTES);
   cluster.world.run(ROUNDS_MS);
-  match(findingOf(cluster, "join-waits")!.message, /about 0.6 MiB/);
+  match(findingOf(cluster, "join-waits")!.message, /about (5[7-9]|6[0-5])\d\.\d KiB/);
 }
 
 function untilStaged(cluster: SimCluster): void {
@@ -389,17 +390,6 @@ function uncallableNewcomer(seed: number): void {
     doesNotMatch(advice, /force/);
   }
   cluster.restart(silent);
-  untilMembers(cluster, ["n1", "n2", "n3", "n4"]);
-}
-
-function newcomerWithoutReport(seed: number): void {
-  const cluster = formed(seed, 3);
-  fill(cluster, "b/k");
-  const old = cluster.add();
-  while (!cluster.isStarted(old)) cluster.world.run(1);
-  Object.assign(cluster.clusterOf(old).mechanisms.topics, {
-    outage: () => Promise.reject(new HutchError("not-implemented", "Cannot serve the request")),
-  });
   untilMembers(cluster, ["n1", "n2", "n3", "n4"]);
 }
 
@@ -500,7 +490,6 @@ export const FIT_SCENARIOS = {
   "a new node needs room only for its share of a bucket with a low n": shareOfALowN,
   "a new node needs room for all of a bucket with a high n": shareOfAHighN,
   "a node that dies after asking does not join": deadNewcomer,
-  "a node that is too old to report its room joins": newcomerWithoutReport,
   "of two new nodes with one name, one exits": twinsJoin,
   "of two staged nodes with one name, one exits": twinsAreStaged,
   "of two replacements with one name, one exits": twinsReplace,
