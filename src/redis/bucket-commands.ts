@@ -124,6 +124,8 @@ const DECODED_COPIES = 8;
 /** These commands never look into a value, so any entry stands for it. */
 const PRESENCE_COMMANDS: ReadonlySet<string> = new Set(["EXISTS", "TOUCH"]);
 const PRESENT: Entry = { value: { kind: "string", text: "" }, expiresAtMs: 0 };
+/** The share of its size that a decoded collection still costs, because the store may have to read and verify it. */
+const KNOWN_SHARE = 1 / 32;
 /** A tenth of a millisecond. */
 const FREE_WORK_MAX = 5000;
 const COUNTING_COMMAND = /^(?:incr|decr)(?:by)?$/i;
@@ -220,7 +222,7 @@ export class BucketCommands {
     return isLight(parsed) ? run() : TurnWork.of(this.world.clock).run(room.meter, run);
   }
 
-  /** The read of a collection that was decoded before has cost nothing, so the work on it counts. */
+  /** The read of a collection that was decoded before has cost little, so the work on it counts. */
   #charged<Result>({ meter: { spent } }: Room, result: Result): Result {
     if (spent <= FREE_WORK_MAX) return result;
     this.caller.addCost?.(costOfWork(spent));
@@ -340,8 +342,9 @@ export class BucketCommands {
   write(parsed: Parsed, given: readonly string[]): Promise<Reply> {
     const expiry = plainExpiry(parsed, this.world.clock);
     if (expiry !== undefined) return this.#put(parsed.words, expiry);
-    if (this.#deletesNothing(parsed)) return Promise.resolve(0);
-    return this.mint(given, keysOf(parsed));
+    if (!this.#deletesNothing(parsed)) return this.mint(given, keysOf(parsed));
+    this.#reads.count(0);
+    return Promise.resolve(this.#reads.run(() => 0));
   }
 
   #deletesNothing({ command: { name }, words }: Parsed): boolean {
@@ -489,11 +492,7 @@ export class BucketCommands {
     const isKept =
       stored && state.siblings.length === 1 && DecodedCollections.isWorthKeeping(stored);
     const known = isKept ? take.atNoCost?.(stored, name, state.etag) : undefined;
-    // Other replicas have still read the whole value.
-    this.#chargeRead(
-      known && state.replies.n === 1 ? undefined : state,
-      known ? undefined : stored,
-    );
+    this.#chargeRead(state, stored, known === undefined ? 1 : KNOWN_SHARE);
     if (known !== undefined || stored === undefined) return known;
     const etag = isKept ? state.etag : undefined;
     const { guard } = this.world;
@@ -525,9 +524,10 @@ export class BucketCommands {
     );
   }
 
-  #chargeRead(state: ReadResult | undefined, stored: StoredEntry | undefined): void {
-    if (state !== undefined) this.caller.addCost?.(costOfState(state));
-    this.#reads.count(stored?.bytes.length ?? 0);
+  #chargeRead(state: ReadResult, stored: StoredEntry | undefined, share = 1): void {
+    // Other replicas have read the whole value in any case.
+    this.caller.addCost?.(costOfState(state) * (state.replies.n === 1 ? share : 1));
+    this.#reads.count((stored?.bytes.length ?? 0) * share);
   }
 
   #copyOf(stored: StoredEntry): StoredEntry {

@@ -4,17 +4,15 @@ import { counts, picks, removes, scans } from "./collections.ts";
 import { CommandError, type Reply, Rows, Score, scoreText } from "../reply.ts";
 import type { Room } from "../limits/room.ts";
 import {
-  type Limit,
+  ALL,
+  type Range,
   type RangeKind,
   type Scored,
   between,
   inOrder,
-  limited,
   rankOf,
 } from "../values/sorted-set.ts";
 import { SYNTAX_ERROR, type Words } from "../words.ts";
-
-const ALL: Limit = { offset: 0, count: -1 };
 
 /** Returns a new sorted set if there is none. A change takes effect with `put`. */
 function scoresOf(room: Room, words: Words, at = 0): Map<string, number> {
@@ -79,15 +77,12 @@ function sumOf(a: number, b: number): number {
   return a + b;
 }
 
-interface Range {
-  readonly kind: RangeKind;
-  readonly isReversed: boolean;
-  readonly limit: Limit;
+interface RangeOptions extends Range {
   readonly withScores: boolean;
 }
 
 /** The options of a range, from the word `at` on. */
-function rangeOptions(words: Words, at: number, fixed: Partial<Range>): Range {
+function rangeOptions(words: Words, at: number, fixed: Partial<Range>): RangeOptions {
   let { kind = "rank", isReversed = false } = fixed;
   let limit = ALL;
   let withScores = false;
@@ -113,31 +108,29 @@ function rangeOptions(words: Words, at: number, fixed: Partial<Range>): Range {
 /** `ZRANGE`, and the older commands that it subsumes. */
 function range(name: string, fixed: Partial<Range>): Command {
   return reads(name, 3, MANY, (room, words) => {
-    const { kind, isReversed, limit, withScores } = rangeOptions(words, 3, fixed);
-    const scores = scoresOf(room, words);
-    const found = between(scores, kind, words.text(1), words.text(2), isReversed);
-    return shown(limited(found, limit), withScores);
+    const options = rangeOptions(words, 3, fixed);
+    const found = between(scoresOf(room, words), options, words.text(1), words.text(2));
+    return shown(found, options.withScores);
   });
 }
 
 function storeRange(room: Room, words: Words): Reply {
-  const { kind, isReversed, limit, withScores } = rangeOptions(words, 4, {});
-  if (withScores) throw new CommandError(SYNTAX_ERROR);
-  const scores = scoresOf(room, words, 1);
-  const found = between(scores, kind, words.text(2), words.text(3), isReversed);
-  return room.replace(words.text(0), { kind: "zset", items: new Map(limited(found, limit)) });
+  const options = rangeOptions(words, 4, {});
+  if (options.withScores) throw new CommandError(SYNTAX_ERROR);
+  const found = between(scoresOf(room, words, 1), options, words.text(2), words.text(3));
+  return room.replace(words.text(0), { kind: "zset", items: new Map(found) });
 }
 
 function count(name: string, kind: RangeKind): Command {
   return reads(name, 3, 3, (room, words) => {
-    return between(scoresOf(room, words), kind, words.text(1), words.text(2), false).length;
+    return between(scoresOf(room, words), { kind }, words.text(1), words.text(2)).length;
   });
 }
 
 function removeRange(name: string, kind: RangeKind): Command {
   return writes(name, 3, 3, (room, words) => {
     const scores = scoresOf(room, words);
-    const found = between(scores, kind, words.text(1), words.text(2), false);
+    const found = between(scores, { kind }, words.text(1), words.text(2));
     for (const [member] of found) scores.delete(member);
     if (found.length > 0) put(room, words, scores);
     return found.length;

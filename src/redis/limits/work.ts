@@ -25,7 +25,7 @@ const CONSTANT = names(
 const COPYING = names("APPEND SETRANGE SETBIT LPUSH LPUSHX LPOP LRANGE LTRIM");
 /** They copy the names of a collection natively. */
 const PICKING = names("SRANDMEMBER HRANDFIELD ZRANDMEMBER");
-/** They search a sorted set whose order is kept, and copy a part of it. */
+/** They search a sorted set whose order is kept, and copy a part of it, unless they have `BYLEX`. */
 const SEARCHING = names("ZRANGE ZREVRANGE ZRANGEBYSCORE ZREVRANGEBYSCORE ZCOUNT ZRANK ZREVRANK");
 
 const COMMAND_WORK = 40;
@@ -34,7 +34,7 @@ const WORD_BYTES_A_UNIT = 4;
 /** For each member, or each character of a string. A sorted set pays for its sort besides. */
 const MEMBER_WORK = { string: 1 / 4, list: 3, set: 8, hash: 10, zset: 6 } as const;
 const COPIED_MEMBER_WORK = { string: 1 / 16, list: 1 / 2, set: 0, hash: 0, zset: 0 } as const;
-const PICKED_MEMBER_WORK = 1 / 2;
+const PICKED_MEMBER_WORK = 4;
 const SEARCHED_MEMBER_WORK = 1 / 16;
 /** For each member that `ZUNION`, `COPY` and their relatives put into a new collection. Plain sets need less. */
 const COMBINING_WORK = 24;
@@ -97,6 +97,8 @@ function workOf({ command, words }: Parsed, keys: readonly string[], room: Room)
     work += WORD_WORK + words.text(at).length / WORD_BYTES_A_UNIT;
   if (CONSTANT.has(command.name)) return work;
   const isCombining = keys.length > 1 && !command.name.startsWith("S");
+  const isSearching =
+    SEARCHING.has(command.name) && !words.from(3).some((word) => word.toUpperCase() === "BYLEX");
   for (const key of keys) {
     // The estimate visits the members, too, and a command may name one key many times.
     if (work > room.meter.workMax) break;
@@ -105,7 +107,7 @@ function workOf({ command, words }: Parsed, keys: readonly string[], room: Room)
     const size = room.sizeOf([key]);
     if (COPYING.has(command.name)) work += size * COPIED_MEMBER_WORK[value.kind];
     else if (PICKING.has(command.name)) work += size * PICKED_MEMBER_WORK;
-    else if (value.kind === "zset" && SEARCHING.has(command.name) && hasKeptOrder(value.items))
+    else if (value.kind === "zset" && isSearching && hasKeptOrder(value.items))
       work += size * SEARCHED_MEMBER_WORK;
     else if (value.kind === "string") work += size * MEMBER_WORK.string;
     else {

@@ -98,5 +98,6 @@ export class DecodedCollections {
     const indexed = decoded.indexed?.memberCount === members ? decoded.indexed : undefined;
     const bytes = stored.bytes.length + members * MEMBER_BYTES + (indexed?.bytes ?? 0);
     if (bytes <= this.#bytesMax) this.#cache.set(name, { ...decoded, indexed }, bytes);
+    else this.#cache.delete(name);
   }
 }

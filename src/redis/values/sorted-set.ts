@@ -67,44 +67,46 @@ export interface Limit {
   readonly count: number;
 }
 
+export const ALL: Limit = { offset: 0, count: -1 };
+
 export type RangeKind = "rank" | "score" | "lex";
+
+export interface Range {
+  readonly kind: RangeKind;
+  readonly isReversed?: boolean;
+  readonly limit?: Limit;
+}
 
 /**
  * Returns the members between two bounds. In reverse the greatest come first, and `start` is the
- * upper end, unless it is a rank.
+ * upper end, unless it is a rank. Only a range of names visits members that it does not return.
  */
 export function between(
   scores: Scores,
-  kind: RangeKind,
+  { kind, isReversed = false, limit: { offset, count } = ALL }: Range,
   start: string,
   stop: string,
-  isReversed: boolean,
 ): Scored[] {
-  const ordered = inOrder(scores);
-  if (kind === "rank") {
-    const range = rangeOf(Number(integerOf(start)), Number(integerOf(stop)), ordered.length);
-    if (range === undefined) return [];
-    const [from, to] = range;
-    if (!isReversed) return ordered.slice(from, to);
-    return ordered.slice(ordered.length - to, ordered.length - from).reverse();
-  }
+  let items = inOrder(scores);
+  let [from, to] = [0, 0];
   const [least, most] = isReversed ? [stop, start] : [start, stop];
-  const isAbove = kind === "score" ? scoreBound(least, -1) : lexBound(least, -1);
-  const isBelow = kind === "score" ? scoreBound(most, 1) : lexBound(most, 1);
-  // Only the members of one score are in the order of their bytes.
-  const found =
-    kind === "score"
-      ? ordered.slice(
-          countLeading(ordered, (item) => !isAbove(item)),
-          countLeading(ordered, isBelow),
-        )
-      : ordered.filter((item) => isAbove(item) && isBelow(item));
-  return isReversed ? found.reverse() : found;
-}
-
-export function limited(items: readonly Scored[], { offset, count }: Limit): readonly Scored[] {
-  if (offset < 0) return [];
-  return items.slice(offset, count < 0 ? undefined : offset + count);
+  if (kind === "rank") {
+    [from, to] = rangeOf(Number(integerOf(start)), Number(integerOf(stop)), items.length) ?? [0, 0];
+    if (isReversed) [from, to] = [items.length - to, items.length - from];
+  } else if (kind === "score") {
+    const isAbove = scoreBound(least, -1);
+    from = countLeading(items, (item) => !isAbove(item));
+    to = countLeading(items, scoreBound(most, 1));
+  } else {
+    // Only the members of one score are in the order of their bytes.
+    const [isAbove, isBelow] = [lexBound(least, -1), lexBound(most, 1)];
+    items = items.filter((item) => isAbove(item) && isBelow(item));
+    to = items.length;
+  }
+  const length = Math.min(to - from - offset, count < 0 ? Infinity : count);
+  if (offset < 0 || length <= 0) return [];
+  if (isReversed) return items.slice(to - offset - length, to - offset).reverse();
+  return items.slice(from + offset, from + offset + length);
 }
 
 type Bound = (item: Scored) => boolean;
