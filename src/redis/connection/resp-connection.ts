@@ -351,8 +351,6 @@ export class RespConnection implements SocketClient {
       !this.#gate.mayBegin(this.#databases.selected.bucket, name, this.#onTurn, this.#signal)
     )
       return false;
-    if (command?.isWrite === true && !isQueued && this.#databases.selected.hasDefaultTtl)
-      this.#justWritten.add(words[1]);
     const commandBytes = isQueued ? 0 : bytes + this.#transaction.heldBytes;
     const observed = this.#gate.observe(name, operation);
     const gathered =
@@ -360,6 +358,8 @@ export class RespConnection implements SocketClient {
     let reply: RespReply | Promise<RespReply>;
     try {
       this.#guard(name, words.length, bytes);
+      if (command?.isWrite === true && !isQueued && this.#databases.selected.hasDefaultTtl)
+        this.#justWritten.add(words[1]);
       const isPlain = command !== undefined && !isQueued && this.#subscriber.count === 0;
       reply = isPlain ? this.#onKeys(name, words) : this.#replyTo(name, words, observed, gathered);
     } catch (thrown) {
