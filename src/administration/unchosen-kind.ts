@@ -24,7 +24,7 @@ export function unchosenFinding(buckets: readonly string[], when: string): Findi
     severity: when === "" ? "problem" : "warning",
     nodes: [],
     message: `Redis writes to ${buckets.join(", ")}${more} ${when === "" ? "are refused" : `will be refused ${when}`}.`,
-    remedy: `Such an ordinary bucket can lose commands. For Redis clients, ${choiceRemedy(buckets[0]!)}.`,
+    remedy: `Such an ordinary bucket can lose commands. If Redis clients write, ${choiceRemedy(buckets[0]!)}.`,
   };
 }
 

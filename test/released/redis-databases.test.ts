@@ -193,6 +193,10 @@ testUnless(lackingHistory(RELEASE))(
       await withNodeOf("old", released, async (run, url) => {
         for (const bucket of ["accepted", "app"]) await incr(url, bucket);
         await run("snapshot save old-backup");
+        // A single node goes on serving them after its upgrade.
+        expect((await hutch(["doctor", "--url", url])).stdout).toMatch(
+          /^(?![^]*refused)[^]*0\.11\.0/,
+        );
       });
       const kinds = ["accepted false true", "app false false", "fresh true false"];
       await withNodeOf("upgraded", ROOT, async (run, url) => {

@@ -19,7 +19,11 @@ const UNCERTAIN =
 /** The buckets whose Redis writes will be refused after the upgrade. It says so if it cannot find out. */
 export async function findingBeforeUpgrade(client: Client): Promise<Finding | undefined> {
   try {
-    const upgraded = await listOfUpgradedNode(client);
+    const { nodes } = await ask(client, "/v1/cluster/nodes");
+    // A single node goes on serving them.
+    if (nodes.length === 1) return undefined;
+    const names = nodes.filter(({ state }) => state === "up").map(({ id }) => id);
+    const upgraded = await listOfUpgradedNode(client, names);
     const listed = upgraded ?? (await ask(client, "/v1/buckets")).buckets;
     const used: string[] = [];
     for (const { name } of listed.filter(mayBeUnchosen).slice(0, UNCHOSEN_NAMED_MAX))
@@ -36,9 +40,10 @@ export async function findingBeforeUpgrade(client: Client): Promise<Finding | un
 }
 
 /** Nodes are usually upgraded in the order of their names, or in the reverse one. */
-async function listOfUpgradedNode(client: Client): Promise<readonly ListedBucket[] | undefined> {
-  const { nodes } = await ask(client, "/v1/cluster/nodes");
-  const names = nodes.filter(({ state }) => state === "up").map(({ id }) => id);
+async function listOfUpgradedNode(
+  client: Client,
+  names: readonly string[],
+): Promise<readonly ListedBucket[] | undefined> {
   for (const name of new Set([...names.slice(0, 1), ...names.slice(-1)])) {
     const request = { method: "GET", path: "/v1/buckets", headers: { "X-Node": name } } as const;
     // The OpenAPI document defines the response.
