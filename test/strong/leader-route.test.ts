@@ -39,3 +39,7 @@ test("a read hears what was refused", async () => {
   expect(await afterSilence("data-corrupt", "read")).toBe("data-corrupt");
   expect(await afterSilence("internal", "read")).toBe("internal");
 });
+
+test("a node that is no replica any more makes the key unavailable, and is no internal error", async () => {
+  expect(await afterSilence("not-owner", "read")).toBe("unavailable");
+});
