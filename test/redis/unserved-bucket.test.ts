@@ -38,7 +38,8 @@ test("over HTTP, each command is refused", () => {
       ["/multi-exec", [form]],
     ]) {
       const init = { method: "POST", body: JSON.stringify(commands) };
-      expect(cluster.request(0, `/redis/app${route}`, init).status).toBe(503);
+      const { status, text } = cluster.request(0, `/redis/app${route}`, init);
+      expect(`${status} ${JSON.parse(text).error}`).toStartWith("503 UNAVAILABLE Cannot use");
     }
   expectUnchanged();
 });

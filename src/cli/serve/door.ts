@@ -2,7 +2,7 @@
 import { CLUSTER_HEADER, STARTING_TAG } from "../../base/cluster-tag.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { RequestTimeouts } from "../../bun/socket/http-server.ts";
-import { problemDocument, problemHeaders } from "../../http/text/problem.ts";
+import { problemDocument, problemHeaders, withRedisError } from "../../http/text/problem.ts";
 import type { Node } from "../../node.ts";
 
 const EVENT_STREAM = "text/event-stream";
@@ -50,7 +50,7 @@ function notYet(request: Request, nodeId: string, state: string): Response {
   const problem = problemDocument(thrown, { path, id, bucket: "", key: undefined });
   const { status } = problem;
   const headers = { ...base, ...problemHeaders(thrown, status) };
-  return new Response(`${JSON.stringify(problem)}\n`, { status, headers });
+  return new Response(`${JSON.stringify(withRedisError(problem, thrown))}\n`, { status, headers });
 }
 
 function isResumingEventSource({ headers }: Request): boolean {

@@ -15,6 +15,7 @@ import {
   causeFields,
   problemDocument,
   problemHeaders,
+  withRedisError,
 } from "../text/problem.ts";
 import { endOperation } from "./request-times.ts";
 import { kindOf } from "../../quorum/bucket-kind.ts";
@@ -126,8 +127,6 @@ export function problemAnswer(exchange: Exchange, thrown: unknown): Response {
   // The abort was counted where it happened, and no client is left to read a response.
   if (thrown instanceof ClientAborted) return emptyAnswer(exchange, 400);
   const document = notedProblem(exchange, thrown);
-  // A Redis client looks for the message in this member.
-  const shown = exchange.path.startsWith("/redis/") ? { error: document.detail } : {};
   const headers: HeaderBlock = {
     ...problemHeaders(thrown, document.status),
     ...baseHeaders(exchange),
@@ -141,7 +140,7 @@ export function problemAnswer(exchange: Exchange, thrown: unknown): Response {
   return bytesAnswer(
     exchange,
     document.status,
-    `${JSON.stringify({ ...document, ...shown })}\n`,
+    `${JSON.stringify(withRedisError(document, thrown))}\n`,
     headers,
   );
 }

@@ -13,6 +13,7 @@ import {
   type Retry,
   retryOf,
 } from "../../base/errors.ts";
+import { redisCodeOf } from "../../redis/connection/node-failure.ts";
 
 export const PROBLEM_MEDIA_TYPE = "application/problem+json";
 /** The default of `Retry-After` in seconds, for errors that set none. */
@@ -85,6 +86,13 @@ export function problemDocument(thrown: unknown, subject: ProblemSubject): Probl
     ...keyMember(subject.key),
     retry: error !== undefined && error.retry !== "no" ? error.retry : retryOf(code),
   };
+}
+
+/** A Redis client looks for the message in the member `error`, behind the code that the port would send. */
+export function withRedisError(document: ProblemDocument, thrown: unknown): ProblemDocument {
+  if (!document.instance.startsWith("/redis/")) return document;
+  const code = redisCodeOf(thrown);
+  return { ...document, error: code === "ERR" ? document.detail : `${code} ${document.detail}` };
 }
 
 /** Data that only steers headers is not shown twice. */

@@ -19,6 +19,11 @@ test("while the node starts, a request is refused with the document that any oth
   });
 });
 
+test("an Upstash client finds the refusal where it looks for it", async () => {
+  const answer = await new Door("n1").fetch(new Request("http://localhost/redis/a/get/k"), server);
+  expect((await answer.json()).error).toStartWith("UNAVAILABLE Cannot respond yet");
+});
+
 test("it is alive, and says so", async () => {
   const answer = await new Door("n1").fetch(new Request("http://localhost/healthz"), server);
   expect([answer.status, await answer.text()]).toEqual([200, "starting\n"]);
