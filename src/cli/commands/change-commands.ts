@@ -146,7 +146,7 @@ export const CHANGE_COMMANDS: Commands = {
       )
       .description(
         "Starts maintenance on one node: flush its memtable, compact its SSTables, verify " +
-          "their checksums (scrub), or finish the requests in flight and refuse new ones (drain).",
+          "their checksums (scrub), or report it as not ready, so that its clients move on (drain).",
       )
       .option("--all", "flush, compact or scrub every node that is up, one at a time")
       .option(...ONE_NODE)

@@ -119,7 +119,7 @@ const OF_A_NODE: readonly Route[] = [
   work("flush", "Flush the memtable to an SSTable"),
   work("compact", "Compact all levels, and garbage-collect the entries that are due"),
   work("scrub", "Verify the checksums of all SSTables and blobs"),
-  work("drain", "Finish the requests in flight and refuse new ones"),
+  work("drain", "Report the node as not ready, so that its clients move on"),
   {
     method: "POST",
     path: "/v1/admin/snapshot",
