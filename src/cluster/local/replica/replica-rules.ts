@@ -120,7 +120,7 @@ export function isRefusal(thrown: unknown): thrown is HutchError {
   return thrown instanceof HutchError && REFUSALS.has(thrown.code);
 }
 
-/** Corruption on one of several replicas passes, and so does an outdated layout. The client is told to retry instead. */
+/** Corruption on one of several replicas passes, as does an outdated layout, so the client is told to retry. */
 export function isHealing({ code }: HutchError, replicaCount: number): boolean {
   return code === "not-owner" || (code === "data-corrupt" && replicaCount > 1);
 }
