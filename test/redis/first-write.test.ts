@@ -310,3 +310,15 @@ test("the risk can be accepted for a bucket that a full list lacks", () => {
   expect(redis("INCR a")[0]).toMatch(REFUSED);
   expect([set({ strong: false }).status, redis("INCR a")]).toEqual([200, [1]]);
 });
+
+test("a later record of an import waits until all nodes have ended the change", () => {
+  const cluster = new SimCluster("later record", { nodes: 3 }).form();
+  const { automaticKind } = cluster.clusterOf(0).clients;
+  const decide = () => automaticKind.decide("app", Infinity);
+  const fenced = () =>
+    [0, 1, 2].filter((at) => cluster.clusterOf(at).local.buckets.fences.has("app"));
+  void decide();
+  while (!automaticKind.isDecided("app")) cluster.world.run(0.01);
+  expect(fenced()).not.toEqual([]);
+  expect(cluster.world.runUntil(decide().then(fenced))).toEqual([]);
+});

@@ -90,7 +90,8 @@ export class AutomaticKind {
    * @throws HutchError `kind-not-chosen`, `too-many-buckets` or `unavailable`
    */
   async decide(name: string, deadlineMonoMs: number): Promise<void> {
-    if (this.isDecided(name)) return;
+    // This node has the new kind before the others have lifted their fences.
+    if (this.isDecided(name) && !this.#changes.has(name)) return;
     if (!this.#isKnownOccupied(name))
       await this.#node.work.deadlines.within(this.#sharedChange(name), deadlineMonoMs, () =>
         kindIsChanging(name),
