@@ -1,8 +1,8 @@
 /** Commands that take a short cut still pay for their work, and leave turns of the loop to other clients. */
 import { expect, test } from "bun:test";
-import { BucketCommands } from "../../src/redis/bucket-commands.ts";
-import { SimCluster } from "../../src/simulator/cluster.ts";
-import { SimRedis } from "../support/sim-redis.ts";
+import { BucketCommands } from "../../../src/redis/bucket-commands.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { SimRedis } from "../../support/sim-redis.ts";
 
 const MEMBERS = Array.from({ length: 10_000 }, (_, at) => `member-${at}`);
 
