@@ -49,7 +49,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const VERSIONS: VersionRange = { min: 15, max: 16 };
+export const VERSIONS: VersionRange = { min: 15, max: 17 };
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;
