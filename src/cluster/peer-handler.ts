@@ -80,8 +80,6 @@ export class NodePeerHandler {
       case "merge":
         return takeState(this.node, request, sender.node, waiter);
       case "coordinate":
-      case "insist":
-      case "first":
         return this.coordinate(request, sender, budgetMs, waiter);
       case "strong":
         this.forwardedMs = this.node.clock.monoMs();
@@ -232,14 +230,13 @@ export class NodePeerHandler {
     budgetMs: number,
     waiter: Waiter<PeerReply>,
   ): void {
-    const { kind, trace } = message;
+    const { trace } = message;
     this.forwardedMs = this.node.clock.monoMs();
     const request: WriteDraft = message.request;
     // The refusal sends the write to the next replica.
     const { stopping } = this.node.work.restart;
     if (stopping !== undefined && needsOneCoordinator(request))
       return detour(stopping, waiter, () => this.coordinate(message, sender, budgetMs, waiter));
-    request.isFirstAttempt = kind === "first";
     if (trace !== undefined) request.trace = trace;
     const reply = new ForwardedReply(request.value, waiter);
     this.clients.keys.writes.coordinate(message, budgetMs, reply);

@@ -10,17 +10,9 @@
  * The size comes from the local replica, and needs no read of a blob.
  */
 import { HutchError } from "../base/errors.ts";
-import type { WriteRequest } from "./operation.ts";
 
 /** A full pipeline of these takes as much as a pipeline of `SET`s can (`connection/resp-connection.ts`). */
 export const SMALL_REWRITE_BYTES_MAX = 4096;
-
-/** Marks a command that has not waited, as `OVER_QUOTA_TYPE` marks others. */
-export const IF_SMALL_TYPE = "application/x.hutch-if-small";
-
-export function isOnlyForSmall({ condition, contentType }: WriteRequest): boolean {
-  return condition.kind === "command" && contentType === IF_SMALL_TYPE;
-}
 
 /** Turns a command back. */
 export function expectSmallRewrite(rewrittenBytes: number): void {

@@ -172,6 +172,10 @@ export interface WriteRequest extends ReadRequest {
   readonly idempotencyKey: string;
   /** The client has just generated `idempotencyKey`, and has not sent it before. Only a hint: a proxy may repeat it. */
   readonly isFirstAttempt?: boolean;
+  /** A Redis command that has not waited, and is turned back if its value is large (`large-rewrite.ts`). */
+  readonly isOnlyForSmall?: boolean;
+  /** A Redis command that may not enlarge its value, because its bucket is above the quota. */
+  readonly isOverQuota?: boolean;
   /** The caller ignores `WriteResult.context`, which may then be "". It is not sent with a forwarded write. */
   readonly isContextUnused?: boolean;
   /** The quota does not apply: the write cannot enlarge the bucket, or completes or undoes a move in Redis. */
@@ -205,6 +209,7 @@ export function emptyWrite(
     condition: NO_CONDITION,
     idempotencyKey: "",
     isFirstAttempt: false,
+    isOnlyForSmall: false,
     isContextUnused: false,
     consistency,
     timeoutMs,

@@ -408,12 +408,12 @@ export class BucketCommands {
   /** @param call the encoded `commands` */
   #rewrite(key: string, call: Uint8Array, commands: Call["commands"]): Promise<WriteResult> {
     const bytes = this.#writableKeyOf(key);
-    const write = (contentType: string): Promise<WriteResult> =>
-      this.#write(bytes, call, DEFAULT_EXPIRY, BY_COMMAND, contentType).then((result) => {
+    const write = (isOnlyForSmall: boolean): Promise<WriteResult> =>
+      this.#write(bytes, call, DEFAULT_EXPIRY, BY_COMMAND, "", isOnlyForSmall).then((result) => {
         this.caller.addCost?.(costOfCommand(result, !areSplices(commands)));
         return result;
       });
-    if (commands.every(isCount)) return write("");
+    if (commands.every(isCount)) return write(false);
     const storedBytes = this.world.store.keys.storedBytes?.(this.bucket, bytes) ?? 0;
     return this.#commands.run(storedBytes + call.length, write);
   }
@@ -545,6 +545,7 @@ export class BucketCommands {
     expiry: Expiry,
     condition: Condition,
     contentType: string,
+    isOnlyForSmall = false,
   ): Promise<WriteResult> {
     this.caller.requirePrefix(key, true);
     const { consistency, timeoutMs } = this.#options(
@@ -555,6 +556,7 @@ export class BucketCommands {
     request.contentType = contentType;
     request.expiry = expiry;
     request.condition = condition;
+    request.isOnlyForSmall = isOnlyForSmall;
     request.isContextUnused = condition === NO_CONDITION;
     if (this.#isQuotaWaived) request.isQuotaWaived = true;
     const written = this.#reads.write(() => this.world.store.keys.write(this.bucket, key, request));

@@ -15,6 +15,8 @@ import {
   encodeRequest,
   REQUEST_CODES,
 } from "../../src/cluster/peers/peer-codec-requests.ts";
+import { writeAs16 } from "../../src/cluster/peers/writes-of-version-16.ts";
+import { emptyWrite } from "../../src/quorum/operation.ts";
 import { errorOfReply, failedReplyOf } from "../../src/cluster/peers/peer-failure.ts";
 import type { PeerReply, PeerRequest } from "../../src/cluster/peers/peer-messages.ts";
 import * as protocol from "../../src/cluster/peers/peer-protocol.ts";
@@ -199,6 +201,7 @@ const messages: readonly Decoder[] = [
     name: "request",
     covers: [
       "cluster/peers/peer-codec-requests.ts decodeRequest",
+      "cluster/peers/peer-codec-coordinate.ts",
       "cluster/peers/peer-codec-write.ts decodeWriteRequest",
       "base/encoding/message-fields.ts readFlags",
       "base/encoding/message-fields.ts readBoolean",
@@ -208,6 +211,19 @@ const messages: readonly Decoder[] = [
     valid: arbitraryRequest.map(requestOf),
     decode: (input) => readAll(input, (reader) => decodeRequest(reader.u8(), reader)) ?? REFUSED,
     encode: requestOf,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "write of version 16",
+    covers: ["cluster/peers/writes-of-version-16.ts"],
+    valid: arbitraryRequest
+      .filter((request) => request.kind === "coordinate")
+      .map(({ bucket, key, request, forwarder, isLastResort }) => {
+        const plain = { ...emptyWrite("put", request.consistency, 1), value: request.value };
+        const flags = { isLastResort, isForCache: false, mayBeStored: false };
+        return writeAs16({ kind: "coordinate", bucket, key, request: plain, forwarder, ...flags });
+      }),
+    decode: (input) => readAll(input, (reader) => decodeRequest(reader.u8(), reader)) ?? REFUSED,
     refusals: ["decode"],
   }),
   decoder({

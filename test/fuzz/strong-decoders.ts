@@ -23,8 +23,13 @@ const promised = fc.record({ term: whole, node: nodeId });
 const given = fc.array(fc.record({ group: u32, promised }), { maxLength: 3 });
 const copy = fc.option(bytes, { nil: undefined });
 const write = arbitraryRequest
-  .filter((message) => message.kind === "coordinate" || message.kind === "insist")
-  .map((message) => (message as CoordinateMessage).request);
+  .filter((message) => message.kind === "coordinate")
+  .map((message) => ({
+    ...(message as CoordinateMessage).request,
+    isFirstAttempt: false,
+    isOnlyForSmall: false,
+    isOverQuota: undefined as never,
+  }));
 const retry = fc.record({
   key: fc.uint8Array({ minLength: 8, maxLength: 8 }).map((digest) => digest.toHex()),
   body: u32,

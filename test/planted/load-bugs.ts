@@ -71,7 +71,7 @@ export const LOAD: readonly PlantedBug[] = [
     "large-rewrite-is-read",
     "A coordinator reads a large value from a quorum before it turns the command back.",
     "cluster/keys/replicated/write-phases.ts",
-    "if (isOnlyForSmall(request))",
+    "if (request.isOnlyForSmall)",
     "if (false)",
   ),
   ofCrowds(

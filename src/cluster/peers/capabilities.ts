@@ -6,6 +6,8 @@ export const CAPABILITIES = {
   presumedClaimants: 16,
   /** A node makes the bucket of a first Redis write strong, and serves a strong bucket that is read-only. */
   strongDatabases: 16,
+  /** `coordinate` has a field of flags (`writes-of-version-16.ts`). */
+  writeFlags: 17,
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

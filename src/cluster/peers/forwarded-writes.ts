@@ -13,7 +13,7 @@ const CODE_AT = 1;
 
 export function isForwardedWrite(request: PeerRequest): boolean {
   const { kind } = request;
-  if (kind !== "strong") return kind === "coordinate" || kind === "first" || kind === "insist";
+  if (kind !== "strong") return kind === "coordinate";
   const code = request.body[CODE_AT];
   return code === STRONG_WRITE_CODES.write || code === STRONG_WRITE_CODES.restore;
 }

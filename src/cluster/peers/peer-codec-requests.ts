@@ -7,10 +7,7 @@
  *   merge        flags u8: bits 0-1 purpose, bit 2 conditional, bit 3 side, bit 4 ticket | key | record | side key,
  *                side value | ticket varint
  *   hint         flags u8: bit 3 side | target 8 | its incarnation varint | key | record | side key, side value
- *   coordinate   bucket text | key | write (`peer-codec-write.ts`)
- *                a `Forwarder` comes first: empty text | node 8 | layout version varint | digest | ticket varint
- *   insist       as coordinate
- *   first        as coordinate
+ *   coordinate   `peer-codec-coordinate.ts`
  *
  * A field without a width is a byte string with a varint length. The other requests are tables in `peer-messages.ts`.
  */
@@ -24,13 +21,14 @@ import {
   readFixedOrEmpty,
   readFlags,
   writeNodeId,
-  writeText,
-  RepeatedText,
 } from "../../base/encoding/message-fields.ts";
-import { decodeWriteRequest, encodeWriteRequest } from "./peer-codec-write.ts";
 import {
-  type CoordinateMessage,
-  type Forwarder,
+  COORDINATE_CODE,
+  DIGEST_BYTES,
+  decodeCoordinate,
+  encodeCoordinate,
+} from "./peer-codec-coordinate.ts";
+import {
   type HintMessage,
   type MergeMessage,
   type PeerRequest,
@@ -38,6 +36,7 @@ import {
   type ReadMessage,
   type SideEntry,
 } from "./peer-messages.ts";
+import { decodeWriteOf16 } from "./writes-of-version-16.ts";
 
 /**
  * Frozen: the codes are on the wire, and the gaps are not used again. 127 wraps another request, and codes from 128 on
@@ -47,7 +46,6 @@ export const REQUEST_CODES = {
   read: 1,
   merge: 2,
   hint: 3,
-  coordinate: 4,
   "hints-held": 5,
   exchange: 7,
   status: 8,
@@ -66,9 +64,7 @@ export const REQUEST_CODES = {
   fence: 21,
   channels: 22,
   strain: 24,
-  insist: 25,
   ship: 26,
-  first: 27,
   sizes: 28,
   clock: 31,
   horizon: 30,
@@ -86,9 +82,9 @@ export const REQUEST_CODES = {
   space: 47,
   joins: 48,
   claim: 49,
+  coordinate: COORDINATE_CODE,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
-const DIGEST_BYTES = 16;
 /** A partition, a mark and a digest (`idempotency.ts`). */
 const ENTRY_KEY_BYTES = 3 + DIGEST_BYTES;
 
@@ -99,10 +95,7 @@ const IS_CONDITIONAL = 1 << 2;
 const HAS_SIDE = 1 << 3;
 const HAS_TICKET = 1 << 4;
 const MERGE_FLAGS = PURPOSE_MASK | IS_CONDITIONAL | HAS_SIDE | HAS_TICKET;
-/** No bucket has an empty name, so one announces a `Forwarder` before the real name. */
-const FORWARDER_MARK = "";
 
-const BUCKET = new RepeatedText();
 const RARE = kinds(REQUEST_CODES, RARE_REQUESTS);
 
 export function encodeRequest(writer: ByteWriter, request: PeerRequest): void {
@@ -118,8 +111,6 @@ export function encodeRequest(writer: ByteWriter, request: PeerRequest): void {
     case "hint":
       return encodeHint(writer, request);
     case "coordinate":
-    case "insist":
-    case "first":
       return encodeCoordinate(writer, request);
     case "strong":
       return writer.bytes(request.body);
@@ -157,20 +148,6 @@ function encodeHint(writer: ByteWriter, message: HintMessage): void {
   if (side !== undefined) encodeSide(writer, side);
 }
 
-function encodeCoordinate(writer: ByteWriter, message: CoordinateMessage): void {
-  const { forwarder } = message;
-  if (forwarder !== undefined) {
-    writeText(writer, FORWARDER_MARK);
-    writeNodeId(writer, forwarder.node);
-    writer.varint(forwarder.layoutVersion);
-    writer.bytes(forwarder.digest);
-    writer.varint(forwarder.ticket);
-  }
-  writeText(writer, message.bucket);
-  writer.bytes(message.key);
-  encodeWriteRequest(writer, message.request);
-}
-
 /** `undefined` for a kind that this version does not know. */
 export function decodeRequest(code: number, reader: ByteReader): PeerRequest | undefined {
   switch (code) {
@@ -183,15 +160,11 @@ export function decodeRequest(code: number, reader: ByteReader): PeerRequest | u
     case REQUEST_CODES.hint:
       return decodeHint(reader);
     case REQUEST_CODES.coordinate:
-      return decodeCoordinate("coordinate", reader);
-    case REQUEST_CODES.insist:
-      return decodeCoordinate("insist", reader);
-    case REQUEST_CODES.first:
-      return decodeCoordinate("first", reader);
+      return decodeCoordinate(reader);
     case REQUEST_CODES.strong:
       return { kind: "strong", body: reader.view() };
     default:
-      return RARE.read(code, reader);
+      return decodeWriteOf16(code, reader) ?? RARE.read(code, reader);
   }
 }
 
@@ -229,26 +202,5 @@ function decodeHint(reader: ByteReader): HintMessage {
     internalKey: reader.view(),
     record: reader.view(),
     side: flags === 0 ? undefined : decodeSide(reader),
-  };
-}
-
-function decodeCoordinate(kind: CoordinateMessage["kind"], reader: ByteReader): CoordinateMessage {
-  const first = BUCKET.read(reader);
-  const forwarder = first === FORWARDER_MARK ? decodeForwarder(reader) : undefined;
-  const message = {
-    kind,
-    bucket: forwarder === undefined ? first : BUCKET.read(reader),
-    key: reader.view(),
-    request: decodeWriteRequest(reader),
-  };
-  return forwarder === undefined ? message : { ...message, forwarder };
-}
-
-function decodeForwarder(reader: ByteReader): Forwarder {
-  return {
-    node: readNode(reader),
-    layoutVersion: reader.varint(),
-    digest: readFixedOrEmpty(reader, DIGEST_BYTES),
-    ticket: reader.varint(),
   };
 }

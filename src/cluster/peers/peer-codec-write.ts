@@ -19,6 +19,7 @@ import {
   DEFAULT_EXPIRY,
   type Expiry,
   NO_CONDITION,
+  type WriteDraft,
   type WriteRequest,
   emptyWrite,
 } from "../../quorum/operation.ts";
@@ -101,7 +102,7 @@ function writeEtags(writer: ByteWriter, condition: Condition): void {
   for (const etag of condition.etags) writeText(writer, etag);
 }
 
-export function decodeWriteRequest(reader: ByteReader): WriteRequest {
+export function decodeWriteRequest(reader: ByteReader): WriteDraft {
   const flags = readFlags(reader, KNOWN_FLAGS);
   const consistency = readConsistency(reader, (flags & IS_SLOPPY) !== 0);
   const request = emptyWrite(kindOf(flags), consistency, reader.varint());

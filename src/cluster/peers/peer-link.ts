@@ -18,6 +18,7 @@ import type { Stage } from "../../base/concurrency/stages.ts";
 import { type Waiter, rejectLater } from "../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { CallTable } from "./call-table.ts";
+import { has } from "./capabilities.ts";
 import { type Compressed, PLAIN_BYTES_MAX, compressedOf } from "./compressed-records.ts";
 import { LinkDelay } from "./health/link-delay.ts";
 import { Breaker } from "./health/peer-breaker.ts";
@@ -44,6 +45,7 @@ import {
   setBudget,
   writeRequestFrame,
 } from "./peer-protocol.ts";
+import { translateFramesTo16 } from "./writes-of-version-16.ts";
 
 export const WAITING_COUNT_MAX = 4096;
 export const WAITING_BYTES_MAX = 4 * 1024 * 1024;
@@ -66,8 +68,6 @@ const REPLY_TO: Readonly<Record<FrequentRequest["kind"], PeerReply["kind"]>> = {
   merge: "stored",
   hint: "stored",
   coordinate: "coordinated",
-  insist: "coordinated",
-  first: "coordinated",
 };
 
 /** For metrics; only grow, except `waitingBytes`. */
@@ -315,11 +315,21 @@ export class PeerLink implements ConnectionEvents, Flushable {
         return true;
       });
     }
+    if (!has(version, "writeFlags"))
+      translateFramesTo16(batch, BATCH_HEAD_BYTES, (id, error) => this.withdraw(id, error));
     if (batch.length === BATCH_HEAD_BYTES) return;
     counters.batches++;
     counters.bytesOut += batch.length;
     if (batch.length >= TRANSFER_BYTES) this.transferMs = nowMs;
     this.connection.send(sealBatch(batch, nowMs - this.connection.dialedMs));
+  }
+
+  /** Fails a call whose frame was taken out of its batch. */
+  private withdraw(id: number, error: unknown): void {
+    const call = this.calls.get(id)!; // only unsettled calls get into a batch
+    if (call.isProbe) this.breaker.probeAbandoned();
+    this.remove(call);
+    rejectLater(call.waiter, error);
   }
 
   message(bytes: Uint8Array): void {
@@ -419,8 +429,8 @@ export class PeerLink implements ConnectionEvents, Flushable {
   }
 
   private noteLate(times: Histogram): void {
-    const { merge, coordinate, first, strong } = this.context.times;
-    if (times === merge || times === coordinate || times === first || times === strong)
+    const { merge, coordinate, strong } = this.context.times;
+    if (times === merge || times === coordinate || times === strong)
       this.context.onLate?.(this.node);
   }
 

@@ -100,15 +100,17 @@ export interface HintMessage extends Traced, Compressible {
 
 /** A client's write, for which the receiver assigns the version and which it replicates. */
 export interface CoordinateMessage extends Traced {
-  /**
-   * `insist`: all reachable replicas stand aside, and the receiver has to coordinate anyway. `first`: no other node has
-   * been offered the write, and its client calls it a first attempt.
-   */
-  readonly kind: "coordinate" | "insist" | "first";
+  readonly kind: "coordinate";
   readonly bucket: string;
   readonly key: Uint8Array;
   readonly request: WriteRequest;
   readonly forwarder?: Forwarder | undefined;
+  /** A receiver that does not know yet that the bucket is a cache refuses the write, and does not store it on disk. */
+  readonly isForCache: boolean;
+  /** The receiver has to coordinate the write, and may not pass it on. */
+  readonly isLastResort: boolean;
+  /** A node that was offered the write earlier may have stored it. */
+  readonly mayBeStored: boolean;
 }
 
 /** A replica that forwards a write, and offers to count towards its quorums (`replicated/forwarding-replica.ts`). */

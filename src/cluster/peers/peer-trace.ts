@@ -42,9 +42,7 @@ export function isTraceable(request: PeerRequest): request is FrequentRequest {
     kind === "claim" ||
     kind === "merge" ||
     kind === "hint" ||
-    kind === "coordinate" ||
-    kind === "insist" ||
-    kind === "first"
+    kind === "coordinate"
   );
 }
 

@@ -5,11 +5,7 @@
  * Invariant: no command waits after its client has left. It could undo a write that was acknowledged meanwhile.
  */
 import type { Clock } from "../../ports/clock.ts";
-import {
-  IF_SMALL_TYPE,
-  SMALL_REWRITE_BYTES_MAX,
-  rewrittenBytesOf,
-} from "../../quorum/large-rewrite.ts";
+import { SMALL_REWRITE_BYTES_MAX, rewrittenBytesOf } from "../../quorum/large-rewrite.ts";
 import type { WriteResult } from "../../quorum/operation.ts";
 import { RewriteBudget, type Slots } from "../../quorum/rewrite-budget.ts";
 
@@ -19,7 +15,7 @@ export interface LeavingClient {
   readonly slots?: Slots;
 }
 
-type Write = (contentType: string) => Promise<WriteResult>;
+type Write = (isOnlyForSmall: boolean) => Promise<WriteResult>;
 
 let laneCount = 0;
 
@@ -39,7 +35,7 @@ export class PacedCommands {
   /** @param knownBytes of the command, and of this node's copy of the value */
   run(knownBytes: number, write: Write): Promise<WriteResult> {
     if (knownBytes > SMALL_REWRITE_BYTES_MAX) return this.#runLarge(knownBytes, write);
-    return write(IF_SMALL_TYPE).catch((thrown: unknown) => {
+    return write(true).catch((thrown: unknown) => {
       const valueBytes = rewrittenBytesOf(thrown);
       if (valueBytes === undefined) throw thrown;
       return this.#runLarge(valueBytes, write);
@@ -51,7 +47,7 @@ export class PacedCommands {
     const { signal, slots } = this.#client ?? {};
     const patience = { deadlineMs: Infinity, signal, slots };
     const rewrite = { bucket: this.#bucket, valueBytes, token: "", lane, ...patience };
-    const begin = (): Promise<WriteResult> => write("");
+    const begin = (): Promise<WriteResult> => write(false);
     return RewriteBudget.of(this.#clock).run(rewrite, begin, begin);
   }
 }

@@ -44,7 +44,7 @@ const forwarded = {
 };
 const strong = (question) => ({ kind: "strong", body: STRONG_QUESTION.encode(question).slice() });
 const WRITES = [
-  ...["coordinate", "first", "insist"].map((kind) => ({ kind, ...forwarded })),
+  { kind: "coordinate", ...forwarded },
   ...["write", "restore"].map((kind) => strong({ kind, ...forwarded, savedHlc: 1 })),
 ];
 

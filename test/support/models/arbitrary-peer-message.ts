@@ -62,7 +62,9 @@ const writeRequest: fc.Arbitrary<WriteRequest> = fc.record({
   context: text,
   condition,
   idempotencyKey: text,
-  isFirstAttempt: fc.constant(false),
+  isFirstAttempt: fc.boolean(),
+  isOnlyForSmall: fc.boolean(),
+  isOverQuota: fc.constantFrom(true, undefined as never),
   isContextUnused: fc.constant(false),
   consistency,
   timeoutMs: whole,
@@ -112,7 +114,10 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
   }),
   fc.record(
     {
-      kind: fc.constantFrom("coordinate" as const, "insist" as const, "first" as const),
+      kind: fc.constant("coordinate" as const),
+      isForCache: fc.boolean(),
+      isLastResort: fc.boolean(),
+      mayBeStored: fc.boolean(),
       bucket: text.filter((name) => name !== ""),
       key: bytes,
       request: writeRequest,
@@ -123,7 +128,17 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
         ticket: whole,
       }),
     },
-    { requiredKeys: ["kind", "bucket", "key", "request"] },
+    {
+      requiredKeys: [
+        "kind",
+        "bucket",
+        "key",
+        "request",
+        "isForCache",
+        "isLastResort",
+        "mayBeStored",
+      ],
+    },
   ),
   fc.record({
     kind: fc.constant("hints-held" as const),

@@ -12,6 +12,7 @@ import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { BucketKindName } from "../../../quorum/bucket-kind.ts";
 import { rewrittenBytesOf } from "../../../quorum/large-rewrite.ts";
 import type { WriteRequest, WriteResult } from "../../../quorum/operation.ts";
+import { kindIsChanging } from "../../local/buckets/bucket-fences.ts";
 import type { Epoch } from "../../local/node/operation-epochs.ts";
 import type { CoordinateMessage } from "../../peers/peer-messages.ts";
 import type { Coordination } from "../../keys/replicated/coordination.ts";
@@ -65,7 +66,7 @@ export class WriteEntry {
 
   /** Coordinates a write that another node has received and forwarded here. */
   coordinate(
-    { kind, bucket, key, request, forwarder }: CoordinateMessage,
+    { bucket, key, request, forwarder, isForCache, isLastResort, mayBeStored }: CoordinateMessage,
     budgetMs: number,
     waiter: Waiter<CoordinatedWrite>,
   ): void {
@@ -73,10 +74,11 @@ export class WriteEntry {
     const admitted = new AdmittedPeerRequest(gate, waiter);
     try {
       const write = gate.pending(bucket, key, request, Math.max(0, budgetMs - MINT_MARGIN_MS));
-      const protocol = protocols[write.place.bucket.kind.name];
-      const isLastResort = kind === "insist";
-      const isPlain = !isLastResort && forwarder === undefined;
-      protocol.writeForwarded(isPlain ? write : { ...write, isLastResort, forwarder }, admitted);
+      const kind = write.place.bucket.kind.name;
+      if (isForCache && kind !== "cache") throw kindIsChanging(bucket);
+      const isPlain = !isLastResort && !mayBeStored && forwarder === undefined;
+      const offered = isPlain ? write : { ...write, isLastResort, mayBeStored, forwarder };
+      protocols[kind].writeForwarded(offered, admitted);
     } catch (thrown) {
       admitted.reject(thrown);
     }
@@ -117,13 +119,12 @@ class ClientWrite implements Waiter<CoordinatedWrite> {
       const write = gate.pending(this.#bucketName, this.#key, request, request.timeoutMs);
       const { bucket } = write.place;
       const allowed = quota.admitted(bucket, this.#key, write.request);
-      this.#write = write;
+      this.#write = allowed === write.request ? write : { ...write, request: allowed };
       if (request.session !== "") {
         expectSessions(bucket);
         shared.sessions.decode(request.session);
       }
-      const protocol = protocols[bucket.kind.name];
-      protocol.write(allowed === write.request ? write : { ...write, request: allowed }, this);
+      protocols[bucket.kind.name].write(this.#write, this);
     } catch (thrown) {
       this.reject(thrown);
     }

@@ -14,13 +14,13 @@ import { type Dotted, type Record, decodeSingle } from "../../../causality/recor
 import { touchedPayload } from "../../../causality/touch.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { ExplainAnswer } from "../../../administration/reports.ts";
-import type { Consistency } from "../../../quorum/consistency.ts";
 import {
   DEFAULT_EXPIRY,
   type ReadRequest,
   type ReadResult,
   ttlOfTouch,
 } from "../../../quorum/operation.ts";
+import { levelConsistency } from "../../../quorum/parse-consistency.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { CacheReports } from "./cache-reports.ts";
 import { Caches } from "./caches.ts";
@@ -48,15 +48,6 @@ import type { Metrics } from "../../../base/telemetry/metrics.ts";
 const AGAIN_MS = 25;
 const ONE_REPLY = { n: 1, ok: 1, primary: 1 };
 const IN_MEMORY = { ...ONE_REPLY, hinted: 0, durable: 0 };
-/**
- * No bucket has this replication factor. A node that does not know yet that the bucket is a cache therefore rejects the
- * write, and does not store it on disk.
- */
-const CACHES_ONLY: Consistency = {
-  ...{ n: 255, r: 1, w: 255, pr: 0, pw: 0, dw: 0 },
-  isSloppy: false,
-  level: "",
-};
 
 export class CacheKeys implements KeyProtocol {
   readonly topics: Topics = { caches: (body) => this.reports.answer(body) };
@@ -121,14 +112,13 @@ export class CacheKeys implements KeyProtocol {
 
   private async writeAtFirst(write: PendingWrite): Promise<CoordinatedWrite> {
     const { request, place, deadlineMonoMs } = write;
-    const forwarded = { ...write, request: { ...request, consistency: CACHES_ONLY } };
     let doubt: HutchError | undefined;
     const ask = async (first: NodeId, leftMs: number): Promise<CoordinatedWrite> => {
       if (doubt !== undefined && isTooLateToMint(this.node.clock, write)) throw doubt;
       if (first === this.node.id) return this.writeHere(write);
       try {
         return await promised((waiter) =>
-          new ForwardedWrite(this.node, forwarded, first, waiter).begin(leftMs, false),
+          new ForwardedWrite(this.node, write, first, waiter).begin(leftMs, false),
         );
       } catch (thrown) {
         if (thrown instanceof PeerError && thrown.outcome === "unknown") {
@@ -148,7 +138,7 @@ export class CacheKeys implements KeyProtocol {
 
   /** Imports the newest live value as a new write. Without its own expiry, it gets the bucket's default. */
   async import(place: KeyPlace, key: Uint8Array, record: Record): Promise<boolean> {
-    const saved = importedWrite(record, CACHES_ONLY, this.node.nowMs());
+    const saved = importedWrite(record, levelConsistency("ONE", 1, false), this.node.nowMs());
     const isEndless = saved.expiry.kind === "at" && saved.expiry.wallMs === 0;
     const request = isEndless ? { ...saved, expiry: DEFAULT_EXPIRY } : saved;
     await this.writeAtFirst(pendingWrite(this.node.clock, place, key, request, IMPORT_MS_MAX));

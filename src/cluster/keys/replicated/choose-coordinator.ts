@@ -176,6 +176,7 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     if (this.#doubt !== undefined && !mayBeMintedTwice(request))
       return this.#waiter.reject(this.#doubt);
     this.#write = asRetry(this.#write);
+    if (this.#doubt !== undefined) this.#write = { ...this.#write, mayBeStored: true };
     this.#offer();
   }
 

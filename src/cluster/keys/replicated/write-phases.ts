@@ -12,7 +12,7 @@
  * because that replica may have missed a touch.
  */
 import { decodeChange, takesAway } from "../../../causality/change.ts";
-import { expectSmallRewrite, isOnlyForSmall } from "../../../quorum/large-rewrite.ts";
+import { expectSmallRewrite } from "../../../quorum/large-rewrite.ts";
 import { dependsOnStored } from "../../../quorum/operation.ts";
 import { hintKey } from "../../local/hints/hint-format.ts";
 import { purposeOfRequest } from "../../local/node/disk-reserve.ts";
@@ -45,7 +45,7 @@ export type Phase = (
 
 /** A command that has not waited for a large value is turned back before anything reads that value. */
 export function turnBackLarge({ node }: Coordinator, { request, place }: PendingWrite): Wait {
-  if (isOnlyForSmall(request)) expectSmallRewrite(node.store.sizeOf(place.internalKey));
+  if (request.isOnlyForSmall) expectSmallRewrite(node.store.sizeOf(place.internalKey));
   return undefined;
 }
 

@@ -81,11 +81,14 @@ export class ForwardedWrite implements Waiter<PeerReply> {
     const { config, clock } = this.#node;
     const timeoutMs = Math.ceil(leftMs);
     this.#message = {
-      kind: this.#kind(),
+      kind: "coordinate",
       bucket: place.bucket.name,
       key,
       request: timeoutMs === request.timeoutMs ? request : { ...request, timeoutMs },
       forwarder: this.#forwarder,
+      isForCache: place.bucket.kind.name === "cache",
+      isLastResort: this.#write.isLastResort === true,
+      mayBeStored: this.#write.mayBeStored === true,
       trace: request.trace,
     };
     // If no other node may be asked after this one, it gets all the remaining time.
@@ -94,12 +97,6 @@ export class ForwardedWrite implements Waiter<PeerReply> {
     this.#startedMs = clock.monoMs();
     this.#untilMs = this.#startedMs + (isOnly ? leftMs : Math.min(attemptMs, leftMs));
     this.#send(this.#startedMs);
-  }
-
-  #kind(): CoordinateMessage["kind"] {
-    const { isLastResort, request } = this.#write;
-    if (isLastResort === true) return "insist";
-    return request.isFirstAttempt === true ? "first" : "coordinate";
   }
 
   #send(nowMs: number): void {

@@ -22,6 +22,8 @@ export interface PendingWrite {
   readonly savedHlc?: number;
   /** No other replica has accepted the write, so one that stands aside coordinates it anyway. */
   readonly isLastResort?: boolean;
+  /** An earlier candidate of its route may have stored the write. Only a hint: a node of version 16 does not tell. */
+  readonly mayBeStored?: boolean;
   readonly forwarder?: Forwarder | undefined;
 }
 

@@ -3,7 +3,7 @@
  * until one decides it or its time is over.
  */
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
-import { expectSmallRewrite, isOnlyForSmall } from "../../../quorum/large-rewrite.ts";
+import { expectSmallRewrite } from "../../../quorum/large-rewrite.ts";
 import type { Expiring } from "../../peers/pacing/deadlines.ts";
 import type { PeerReply } from "../../peers/peer-messages.ts";
 import { bodyOf } from "../../peers/topics.ts";
@@ -52,7 +52,7 @@ export class RoutedWrite implements Waiter<CoordinatedWrite>, Expiring {
     copies.node.work.deadlines.add(this);
     try {
       const { place, request } = this.#write;
-      if (isOnlyForSmall(request)) expectSmallRewrite(copies.node.store.sizeOf(place.internalKey));
+      if (request.isOnlyForSmall) expectSmallRewrite(copies.node.store.sizeOf(place.internalKey));
       const fetching = copies.whenCached(place);
       if (fetching === undefined) this.#follow();
       else detour(fetching, this, () => this.#follow());

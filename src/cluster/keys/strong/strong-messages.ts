@@ -54,7 +54,7 @@ import {
 } from "../../../base/encoding/message-table.ts";
 import { REPLY_CODES, decodeReply, encodeReply } from "../../peers/peer-codec-replies.ts";
 import { GIVEN_PROMISE, NO_PROMISE, type Promised } from "../../local/replica/terms.ts";
-import { decodeWriteRequest, encodeWriteRequest } from "../../peers/peer-codec-write.ts";
+import { decodeRequestOf16, encodeRequestAs16 } from "../../peers/writes-of-version-16.ts";
 
 const BUCKET_BYTES_MAX = 63;
 /** The maximum number of promises in one message. */
@@ -67,8 +67,8 @@ const WRITE_HEAD_BYTES = 160;
 
 const write: Field<WriteRequest> = {
   bytesMin: 1,
-  write: encodeWriteRequest,
-  read: decodeWriteRequest,
+  write: encodeRequestAs16,
+  read: decodeRequestOf16,
 };
 
 const digest = raw(KEY_DIGEST_BYTES);
@@ -130,7 +130,7 @@ function writeQuestion(writer: ByteWriter, question: StrongQuestion): void {
       writer.u8(question.isPassedOn ? 1 : 0);
       writeText(writer, question.bucket);
       writer.bytes(question.key);
-      return encodeWriteRequest(writer, question.request);
+      return encodeRequestAs16(writer, question.request);
     default:
       return RARE_QUESTION.write(writer, question);
   }
@@ -148,7 +148,7 @@ function readQuestion(reader: ByteReader): StrongQuestion {
         isPassedOn: readBoolean(reader),
         bucket: readText(reader, BUCKET_BYTES_MAX),
         key: reader.view(),
-        request: decodeWriteRequest(reader),
+        request: decodeRequestOf16(reader),
       };
     default:
       reader.offset--; // the table reads the code itself

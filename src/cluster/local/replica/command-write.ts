@@ -7,9 +7,9 @@
 import { readSent } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
-import { expectSmallRewrite, isOnlyForSmall } from "../../../quorum/large-rewrite.ts";
+import { expectSmallRewrite } from "../../../quorum/large-rewrite.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../../quorum/operation.ts";
-import { OVER_QUOTA_TYPE, quotaExceeded } from "../../../quorum/quota-exceeded.ts";
+import { quotaExceeded } from "../../../quorum/quota-exceeded.ts";
 import { versionOf } from "../../../redis/atomic-step.ts";
 import { decodeCall } from "../../../redis/call-message.ts";
 import { runCall } from "../../../redis/minted-call.ts";
@@ -40,7 +40,7 @@ export function runCommand(
 ): CommandWrite {
   const valueBytesMax = wholeBytesMax(properties);
   const before = visibleOf(current.siblings, properties);
-  const mustBeSmall = isOnlyForSmall(request);
+  const mustBeSmall = request.isOnlyForSmall === true;
   if (mustBeSmall) expectSmallRewrite(before?.bytes.length ?? 0);
   const call = readSent(() => decodeCall(request.value));
   const setting = {
@@ -68,7 +68,7 @@ export function runCommand(
     );
   const { bytes: value, contentType, expiresAtMs, traits } = entry;
   expectRoomFor(value.length, { valueBytesMax }, ", and a list, hash or set is one value");
-  if (request.contentType === OVER_QUOTA_TYPE && value.length > (before?.bytes.length ?? -1))
+  if (request.isOverQuota && value.length > (before?.bytes.length ?? -1))
     throw quotaExceeded(properties);
   if (mustBeSmall) expectSmallRewrite(value.length);
   const expiry: Expiry = { kind: "at", wallMs: expiresAtMs };

@@ -19,6 +19,7 @@ import { DecodeError, readSent } from "../../../base/encoding/byte-reader.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
 import { type NodeId, generationOf } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import { has } from "../../peers/capabilities.ts";
 import { FAILING_TAIL_MS } from "../../peers/health/link-delay.ts";
 import type { StandAside } from "../../peers/health/stand-aside.ts";
 import { failedReplyOf } from "../../peers/peer-failure.ts";
@@ -38,6 +39,7 @@ import {
   RELAY_ANSWER,
   RELAY_QUESTION,
 } from "../../peers/relay-messages.ts";
+import { writeAs16 } from "../../peers/writes-of-version-16.ts";
 import type { ViewHolder } from "./view-holder.ts";
 
 /** The members that one request considers as its relay. Without a fit one, it takes the direct link. */
@@ -137,12 +139,14 @@ export class Relay implements Caller {
     const untilMs = this.#clock.monoMs() + timeoutMs;
     // The data of a request need not outlive its `send`.
     const encoded = RELAYED_REQUEST.encode(request);
+    const version = Math.min(VERSIONS.max, versions.of(target) ?? VERSIONS.min);
+    const isTranslated = request.kind === "coordinate" && !has(version, "writeFlags");
     const body = RELAY_QUESTION.encode({
       origin: views.view.self,
       target,
       generation: generationOf(views.view.incarnationOf(target)),
-      version: Math.min(VERSIONS.max, versions.of(target) ?? VERSIONS.min),
-      request: encoded,
+      version,
+      request: isTranslated ? writeAs16(request) : encoded,
     });
     this.sentCount++;
     // A leader that stands aside passes no write on, so without its lease this node would depose its successor.

@@ -9,7 +9,7 @@
 import { decodeChange, onlyTakesAway } from "../../../causality/change.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { WriteRequest } from "../../../quorum/operation.ts";
-import { OVER_QUOTA_TYPE, quotaExceeded } from "../../../quorum/quota-exceeded.ts";
+import { quotaExceeded } from "../../../quorum/quota-exceeded.ts";
 import type { PendingWrite } from "../../keys/request/pending-write.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
@@ -54,13 +54,14 @@ export class Quota {
       this.#accountOf(bucket).admittedBytes += growthOfWrite(bucket, key, request);
       return request;
     }
-    if (request.condition.kind === "command") return { ...request, contentType: OVER_QUOTA_TYPE };
+    if (request.condition.kind === "command") return { ...request, isOverQuota: true };
     if (request.kind === "patch" && onlyTakesAway(decodeChange(request.value))) return request;
     throw quotaExceeded(bucket.properties);
   }
 
   /** For an admitted command that was turned back (`large-rewrite.ts`). It is admitted again when it returns. */
   takeBack({ place: { bucket }, request, deadlineMonoMs }: PendingWrite, key: Uint8Array): void {
+    if (request.isOverQuota) return;
     const admittedAtMs = deadlineMonoMs - request.timeoutMs;
     this.#accounts.get(bucket)?.takeBack(growthOfWrite(bucket, key, request), admittedAtMs);
   }

@@ -1,0 +1,98 @@
+/**
+ * The body of `coordinate`, the request that carries a client's write to the node that decides it.
+ *
+ *   flags varint   `FLAGS`
+ *   forwarder      node 8 | layout version varint | digest | ticket varint, if it has one
+ *   bucket text | key bytes | write (`peer-codec-write.ts`)
+ *
+ * A new flag takes the next bit, and a line each in `flagsOf` and `decodeCoordinate`. A write that has it is refused on
+ * its way to an older node, unless the flag is declared as advisory (`writes-of-version-16.ts`).
+ */
+import { type ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
+import {
+  RepeatedText,
+  readFixedOrEmpty,
+  writeNodeId,
+  writeText,
+} from "../../base/encoding/message-fields.ts";
+import { readNode } from "../../causality/actor.ts";
+import { decodeWriteRequest, encodeWriteRequest } from "./peer-codec-write.ts";
+import type { CoordinateMessage, Forwarder } from "./peer-messages.ts";
+
+export const COORDINATE_CODE = 50;
+/** Of a `stateDigest`. */
+export const DIGEST_BYTES = 16;
+
+/** Frozen: the bits are on the wire; append only. Each is a field of the message or of its request. */
+export const FLAGS = {
+  forwarder: 1 << 0,
+  isFirstAttempt: 1 << 1,
+  isOnlyForSmall: 1 << 2,
+  isForCache: 1 << 3,
+  isLastResort: 1 << 4,
+  mayBeStored: 1 << 5,
+  isOverQuota: 1 << 6,
+} as const;
+const FLAGS_MAX = 2 ** Object.keys(FLAGS).length - 1;
+
+const BUCKET = new RepeatedText();
+
+export function flagsOf(message: CoordinateMessage): number {
+  const { request } = message;
+  return (
+    (message.forwarder === undefined ? 0 : FLAGS.forwarder) |
+    (message.isForCache ? FLAGS.isForCache : 0) |
+    (message.isLastResort ? FLAGS.isLastResort : 0) |
+    (message.mayBeStored ? FLAGS.mayBeStored : 0) |
+    (request.isFirstAttempt ? FLAGS.isFirstAttempt : 0) |
+    (request.isOnlyForSmall ? FLAGS.isOnlyForSmall : 0) |
+    (request.isOverQuota ? FLAGS.isOverQuota : 0)
+  );
+}
+
+export function encodeCoordinate(writer: ByteWriter, message: CoordinateMessage): void {
+  writer.varint(flagsOf(message));
+  if (message.forwarder !== undefined) encodeForwarder(writer, message.forwarder);
+  writeText(writer, message.bucket);
+  writer.bytes(message.key);
+  encodeWriteRequest(writer, message.request);
+}
+
+export function encodeForwarder(writer: ByteWriter, forwarder: Forwarder): void {
+  writeNodeId(writer, forwarder.node);
+  writer.varint(forwarder.layoutVersion);
+  writer.bytes(forwarder.digest);
+  writer.varint(forwarder.ticket);
+}
+
+export function decodeCoordinate(reader: ByteReader): CoordinateMessage {
+  const flags = reader.varint();
+  if (flags > FLAGS_MAX) throw new DecodeError(`Cannot read write: ${flags} has unknown flags`);
+  const forwarder = (flags & FLAGS.forwarder) === 0 ? undefined : decodeForwarder(reader);
+  const bucket = BUCKET.read(reader);
+  const key = reader.view();
+  const request = decodeWriteRequest(reader);
+  request.isFirstAttempt = (flags & FLAGS.isFirstAttempt) !== 0;
+  request.isOnlyForSmall = (flags & FLAGS.isOnlyForSmall) !== 0;
+  if ((flags & FLAGS.isOverQuota) !== 0) request.isOverQuota = true;
+  return {
+    kind: "coordinate",
+    bucket,
+    key,
+    request,
+    forwarder,
+    isForCache: (flags & FLAGS.isForCache) !== 0,
+    isLastResort: (flags & FLAGS.isLastResort) !== 0,
+    mayBeStored: (flags & FLAGS.mayBeStored) !== 0,
+  };
+}
+
+export function decodeForwarder(reader: ByteReader): Forwarder {
+  return {
+    node: readNode(reader),
+    layoutVersion: reader.varint(),
+    digest: readFixedOrEmpty(reader, DIGEST_BYTES),
+    ticket: reader.varint(),
+  };
+}
