@@ -34,7 +34,10 @@ export function compressible(label: string, length: number): string {
 
 export async function writeKinds(ask: Ask): Promise<FencingTokens> {
   await writeCrdts(ask, "crdts");
+  await ask("PUT /v1/buckets/redis", jsonBody({ strong: false }));
   await writeRedisTypes(ask, "redis");
+  // Its first write makes this bucket strong.
+  await writeRedisTypes(ask, "redis-strong");
   await writeLargeValues(ask);
   await writeOtherBuckets(ask);
   await writeGroups(ask);
@@ -130,6 +133,10 @@ async function writeStrong(ask: Ask): Promise<FencingTokens> {
   await ask("PATCH /v1/kv/strong/order", { body: '{"increment":1}' });
   await ask("PUT /v1/kv64/strong/__4A", { body: Uint8Array.of(0, 0xff) });
 
+  await ask("PUT /v1/buckets/strong-archive", jsonBody({ strong: true }));
+  await ask("PUT /v1/kv/strong-archive/kept", { body: "kept" });
+  await ask("PATCH /v1/buckets/strong-archive", jsonBody({ readOnly: true }));
+
   const tokens: Record<string, number> = {};
   const write = async (method: string, path: string, asked?: Asked): Promise<void> => {
     const { headers } = await ask(`${method} ${path}`, asked);
@@ -149,6 +156,7 @@ async function writeStrong(ask: Ask): Promise<FencingTokens> {
 /** Creates the buckets of `writeLateKinds`, which needs every node to be up. */
 export async function createLateBuckets(ask: Ask): Promise<void> {
   await ask("PUT /v1/buckets/late-strong", jsonBody({ strong: true }));
+  await ask("PUT /v1/buckets/late-redis", jsonBody({ strong: false }));
   await ask("PUT /v1/buckets/late-media", jsonBody(LARGE));
 }
 
