@@ -15,7 +15,7 @@ import { Stages } from "../../src/base/concurrency/stages.ts";
 import { BunClock } from "../../src/bun/clock/clock.ts";
 import { type BoundPeerPorts, bindPeerPorts } from "../../src/bun/transport/transport.ts";
 import { ROOTS, rootVerdicts } from "../../src/cluster/repair/anti-entropy/exchange-codec.ts";
-import { JOIN_ANSWER, readRequest } from "../../src/cluster/membership/join-messages.ts";
+import { CLAIM_ANSWER, NO_CLAIM, readRequest } from "../../src/cluster/membership/join-messages.ts";
 import type { PeerReply, PeerRequest } from "../../src/cluster/peers/peer-messages.ts";
 import { VERSIONS } from "../../src/cluster/peers/peer-protocol.ts";
 import { PeerServer } from "../../src/cluster/peers/peer-server.ts";
@@ -137,8 +137,10 @@ export class MockMembers {
     const members = [readRequest(body).member, ...this.#mocks.map(({ member }) => member)];
     this.#layouts ??= settledLayouts(members, this.#partitions);
     const cluster = { clusterId: this.#clusterId, clusterSecret: this.#clusterSecret };
-    const life = { beforeMs: 0, startedMs: Date.now(), nowMs: Date.now() };
-    return JOIN_ANSWER.encode({ life, of: { kind: "formed", ...cluster, layouts: this.#layouts } });
+    return CLAIM_ANSWER.encode({
+      ...NO_CLAIM,
+      of: { kind: "formed", ...cluster, layouts: this.#layouts },
+    });
   }
 
   #members(body: Uint8Array, from: string): Uint8Array {

@@ -555,10 +555,6 @@ function fromBase64url(text) {
 function etagIn(headers) {
   return (headers.get("ETag") ?? "").replace(/^W\/|-(?:gzip|deflate|br|zstd)(?="$)/g, "");
 }
-function storedEncodingIn(headers) {
-  const isUntouched = headers.get("ETag") === etagIn(headers) && !/accept-encoding/i.test(headers.get("Vary") ?? "");
-  return headers.get("X-Stored-Encoding") ?? (isUntouched && headers.get("Content-Encoding") || undefined);
-}
 function ifVersion({ key, etag, context }, isExact = false) {
   if (etag !== "")
     return { ifMatch: etag };
@@ -854,7 +850,7 @@ function factsOf(headers) {
     expiresAt: headers.get("X-Expires-At") ?? undefined,
     metadata: metadataOf(headers),
     contentType: headers.get("Content-Type") ?? "",
-    contentEncoding: storedEncodingIn(headers)
+    contentEncoding: headers.get("X-Stored-Encoding") ?? undefined
   };
 }
 function absentEntry(key, context) {
@@ -5173,10 +5169,10 @@ class RingView {
     this.#probes++;
     const answer = await probe(this.#platform, `${url}/healthz`);
     this.#probes--;
-    const tag = answer?.headers.get(CLUSTER_HEADER) ?? this.#cluster;
-    if (tag !== this.#cluster)
+    const tag = answer?.headers.get(CLUSTER_HEADER);
+    if (tag && tag !== this.#cluster)
       return;
-    if (answer?.headers.get("X-Node") === id)
+    if (tag && answer?.headers.get("X-Node") === id)
       this.#pool.learn(id, url, tag);
     else if (this.#addresses.get(id) === url)
       this.#addresses.delete(id);

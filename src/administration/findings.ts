@@ -129,7 +129,6 @@ export interface FindingsReport {
   readonly farNodes?: readonly string[];
   /** Problems come first. The list is empty only if every node was checked. */
   readonly findings: readonly Finding[];
-  /** A node of 0.10.0 omits them. */
   readonly notes?: readonly Note[];
   /** The nodes that were checked, by version; the most common version is first. */
   readonly versions: readonly { readonly version: string; readonly nodes: readonly string[] }[];

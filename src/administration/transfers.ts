@@ -62,6 +62,4 @@ export interface StopVerdict {
   readonly disconnected?: readonly string[];
   /** The buckets that are affected however long one waits, because they need all replicas or are caches. */
   readonly bucketsWithoutSpare: readonly string[];
-  /** The buckets whose Redis writes will be refused when a running upgrade ends. Nodes before 0.12.0 omit it. */
-  readonly refusedDatabases?: readonly string[];
 }

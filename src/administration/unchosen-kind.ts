@@ -27,5 +27,3 @@ export function unchosenFinding(buckets: readonly string[], when: string): Findi
     remedy: `Such an ordinary bucket can lose commands. If Redis clients write, ${choiceRemedy(buckets[0]!)}.`,
   };
 }
-
-export const AFTER_UPGRADE = "after the upgrade";

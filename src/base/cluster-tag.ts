@@ -1,6 +1,6 @@
 /**
  * The header by which the health checks of a node tell its cluster from another one. They need no token, so it has
- * only the first digits of the cluster's id: the whole id would admit gossip. Releases up to 0.10.0 send none.
+ * only the first digits of the cluster's id: the whole id would admit gossip.
  */
 
 export const CLUSTER_HEADER = "X-Cluster";

@@ -28,7 +28,6 @@ import type {
   Sender,
   MergeMessage,
 } from "./peers/peer-messages.ts";
-import { has } from "./peers/capabilities.ts";
 import { partitionIn } from "../ring/partition.ts";
 import { type Question, type Topics, refusalOf } from "./peers/topics.ts";
 import type { KeyPlace } from "./local/buckets/bucket-properties.ts";
@@ -187,8 +186,7 @@ export class NodePeerHandler {
       claims.settle(entryKey, undefined);
     const reply = { kind: "claimed", entry: entry ?? EMPTY_BYTES, claimants } as const;
     const presumed = node.cluster.presumedClaimants(partitionIn(entryKey));
-    const isTold = presumed.length > 0 && has(sender.version, "presumedClaimants");
-    return isTold ? { ...reply, presumed } : reply;
+    return presumed.length > 0 ? { ...reply, presumed } : reply;
   }
 
   private async readSide(key: Uint8Array): Promise<PeerReply> {

@@ -67,7 +67,7 @@ export class ClusterBootstrap implements PeerHandler {
     this.#directory = directory;
     this.#isUnchecked = directory.isCopied;
     this.#own = nodeConfigOf(config, directory.identity.nodeId);
-    const { disk, clock, logger, scheduleFlush } = ports;
+    const { clock, logger, scheduleFlush } = ports;
     const stages = new Stages(clock, scheduleFlush ?? ((run) => void clock.sleep(0).then(run)));
     const { transport } = links;
     const hello = (): Hello => this.#hello();
@@ -76,7 +76,7 @@ export class ClusterBootstrap implements PeerHandler {
     const addressOf = (node: NodeId): string | undefined =>
       this.#views?.view.addressOf(node) ?? this.#cluster?.joins.newcomerOf(node)?.peerAddress;
     this.#peers = new PeerClient({ ...ports, stages, transport, hello, addressOf, nameOf });
-    this.#formation = new Formation(this.#own, directory, this.#peers, lastAliveMs(disk) ?? 0);
+    this.#formation = new Formation(this.#own, directory, this.#peers);
     this.#server = new PeerServer({
       transport,
       clock,
@@ -113,7 +113,7 @@ export class ClusterBootstrap implements PeerHandler {
     const traced = traceAnswer(this.#ports.tracer, request, sender.node, waiter);
     try {
       if (this.#cluster === undefined || request.kind === "knock")
-        settle(traced ?? waiter, this.#answerEarly(request, sender.node));
+        settle(traced ?? waiter, this.#answerEarly(request, sender));
       else this.#cluster.handle(traced?.request ?? request, sender, budgetMs, traced ?? waiter);
     } catch (thrown) {
       (traced ?? waiter).reject(thrown);
@@ -121,10 +121,12 @@ export class ClusterBootstrap implements PeerHandler {
   }
 
   /** Serves the requests that need no running node. */
-  #answerEarly(request: PeerRequest, from: NodeId): PeerReply | Promise<PeerReply> {
-    if (request.kind === "knock") return this.#formation.answer(request);
+  #answerEarly(request: PeerRequest, sender: Sender): PeerReply | Promise<PeerReply> {
+    if (request.kind === "knock") return this.#formation.answer(request, sender);
     if (request.kind === "clock" && this.#clocks !== undefined)
-      return this.#clocks.answer(request.body, from).then((body) => ({ kind: "clock", body }));
+      return this.#clocks
+        .answer(request.body, sender.node)
+        .then((body) => ({ kind: "clock", body }));
     throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
   }
 

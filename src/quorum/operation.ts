@@ -365,7 +365,7 @@ export interface BucketProperties {
   readonly strict: boolean;
   /** All reads, writes and conditional writes of a key are linearizable. */
   readonly strong: boolean;
-  /** False where the first Redis write decides the kind, or has decided it. Nodes and backups before 0.12.0 omit it. */
+  /** False where the first Redis write decides the kind, or has decided it. Backups before 0.12.0 omit it. */
   readonly kindChosen?: boolean;
   /** `null` for a durable bucket. */
   readonly cache: CacheProperties | null;

@@ -3,7 +3,7 @@
  * clients convert a cursor to a double, which keeps only its leading digits. Those are therefore a
  * number in the node's table (`scan-cursors.ts`).
  *
- *   number, 15 digits | 5 | 0, or nothing | key | the digits so far modulo a prime, 9 digits
+ *   number, 15 digits | 5 | key | the digits so far modulo a prime, 9 digits
  *   key     the integer whose bytes are 1 and those of the key
  *
  * Invariant: a cursor resumes behind the key for which it was made, or is refused.
@@ -13,8 +13,6 @@
  * - The key counts only if the last digits confirm it. A rounded cursor may be printed in full.
  * - A `key` below 2^53, which has up to six bytes, is the whole cursor. It fits a double, and the
  *   integers of a shell.
- * - Nodes up to 0.11.0 take any integer that has the form of a `key` for one. The 0 is added where the whole would
- *   have that form.
  */
 import { equalBytes } from "../base/bytes.ts";
 import { bytesOfText } from "./byte-text.ts";
@@ -75,10 +73,7 @@ function withKey(page: ScanPage): ScanPage {
   if (page.cursor === "0") return page;
   const key = BigInt(`0x1${bytesOfText(page.names.at(-1)!.key).toHex()}`); // only the last page is empty
   if (key <= Number.MAX_SAFE_INTEGER) return { names: page.names, cursor: String(key) };
-  const plain = withCheck(`${page.cursor}5${key}`);
-  // A `key` has 8n + 1 bits, and a further digit adds three or four.
-  const cursor = keyOfInteger(plain) === undefined ? plain : withCheck(`${page.cursor}50${key}`);
-  return { names: page.names, cursor };
+  return { names: page.names, cursor: withCheck(`${page.cursor}5${key}`) };
 }
 
 function withCheck(digits: string): string {

@@ -22,12 +22,11 @@ async function send(path: string, init: RequestInit): Promise<Response> {
 export const client = new Client({ urls: [""], send });
 
 /**
- * Asks the node whose token this is. Behind a load balancer, a node of an earlier release may
- * respond, which does not tell.
+ * Asks the node whose token this is.
  *
  * @throws Error if the dashboard cannot use the token
  */
-export async function holderOf(token: string): Promise<TokenHolder | undefined> {
+export async function holderOf(token: string): Promise<TokenHolder> {
   if (!/^[!-~]+$/.test(token))
     throw new Error(
       "That is not a token: it has a space, a curly quote or another character that no token has.",
@@ -38,7 +37,6 @@ export async function holderOf(token: string): Promise<TokenHolder | undefined> 
     return (await asker.json("/v1/token")) as TokenHolder;
   } catch (thrown) {
     const status = isProblem(thrown) ? thrown.status : 0;
-    if (status === 404) return undefined;
     if (status === 401) throw new Error("The node does not know that token, or it has expired.");
     if (status === 403)
       throw new Error('That token lacks the role "read", which the dashboard needs.');

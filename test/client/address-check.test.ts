@@ -4,7 +4,7 @@ import { HutchClient } from "../../src/client/index.ts";
 import { AddressCheck } from "../../src/client/transport/address-check.ts";
 import { FakeWorld, refuse, reply } from "./fake-world.ts";
 
-/** @param tags the header of each node; "" for an older node, and "silent" for none */
+/** @param tags the header of each node; "" for a proxy that drops it, and "silent" for none */
 function checkOf(tags: string[]) {
   const warnings: string[] = [];
   const world = new FakeWorld(({ url }) => {
@@ -24,7 +24,7 @@ function checkOf(tags: string[]) {
   return { world, after };
 }
 
-test("starting, older and silent nodes cause no warning, and neither does a recreated cluster", async () => {
+test("starting, unmarked and silent nodes cause no warning, and neither does a recreated cluster", async () => {
   const tags = ["aaaaaaaa", "starting", "", "silent", "aaaaaaaa"];
   const { after } = checkOf(tags);
   expect(await after(0)).toEqual([]);

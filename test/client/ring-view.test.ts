@@ -32,18 +32,18 @@ class FakeCluster {
   layoutVersion = 1;
   shift = 0;
   readonly down = new Set<string>();
-  /** The header `X-Cluster`, by host. The others are older nodes. */
+  /** The header `X-Cluster`, by host. The others are of the own cluster. */
   readonly tags = new Map<string, string>();
   readonly world = new FakeWorld((sent) => this.#answer(sent));
 
   #answer({ url }: Sent): Response {
     const { host, pathname } = new URL(url);
     if (this.down.has(host)) refuse();
-    const tag = this.tags.get(host);
+    const tag = this.tags.get(host) ?? OWN;
     const answer = (value: unknown): Response =>
       reply(200, JSON.stringify(value), {
         "X-Node": host.slice(0, 2),
-        ...(tag && { "X-Cluster": tag }),
+        "X-Cluster": tag,
       });
     const { layoutVersion } = this;
     if (pathname === "/v1/cluster") return answer({ id: OWN.repeat(4), layoutVersion, q: 16 });
@@ -96,7 +96,10 @@ describe("routing to owners", () => {
     const world = new FakeWorld(({ url }) => {
       const { hostname, search } = new URL(url);
       const ring = search === "?compact=1" && { n, nodes, replicas };
-      return reply(200, JSON.stringify({ layoutVersion: 1, q, ...ring }), { "X-Node": hostname });
+      return reply(200, JSON.stringify({ id: OWN, layoutVersion: 1, q, ...ring }), {
+        "X-Node": hostname,
+        "X-Cluster": OWN,
+      });
     });
     const options = {
       urls: ["http://n1:7001"],
@@ -184,7 +187,7 @@ describe("routing to owners", () => {
   }
 
   test.each([FOREIGN, "starting"])(
-    "a node of the cluster %s is not adopted until it is of the own one, and an older node is",
+    "a node of the cluster %s is not adopted until it is of the own one",
     async (tag) => {
       const cluster = new FakeCluster();
       const bucket = clientOf(cluster);

@@ -127,15 +127,11 @@ describe.each(["", "gzip", "zstd"])('a value of content encoding "%s"', (encodin
   });
 });
 
-describe.each([
-  ["this release", []],
-  ["an older release", ["X-Stored-Encoding"]],
-])("behind a proxy that compresses and keeps the ETag, with a node of %s", (_, lacking) => {
+describe("behind a proxy that compresses and keeps the ETag", () => {
   /** As Traefik does. */
   async function compressing(request: Request): Promise<Response> {
     const response = await node.send(request.url, request);
     const { status, headers } = response;
-    for (const name of lacking) headers.delete(name);
     headers.append("Vary", "Accept-Encoding");
     const isWanted = request.headers.get("Accept-Encoding")?.includes("zstd");
     if (!isWanted || request.method !== "GET" || headers.has("Content-Encoding")) return response;
@@ -147,14 +143,13 @@ describe.each([
     await using proxy = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: compressing });
     const bucket = new HutchClient({ urls: [proxy.url.origin] }).bucket<string[]>("items");
     for (const encoding of ["", "gzip"]) {
-      const key = `proxied-${lacking.length}-${encoding}`;
+      const key = `proxied-${encoding}`;
       await store(key, { value: ["a"], encoding });
       await bucket.update(key, (now = []) => [...now, "b"]);
-      const contentEncoding = lacking.length === 0 ? encoding : "";
-      expect(await stored(key)).toMatchObject({ value: ["a", "b"], contentEncoding });
+      expect(await stored(key)).toMatchObject({ value: ["a", "b"], contentEncoding: encoding });
       expect(await new Response((await bucket.download(key))!.stream).json()).toEqual(["a", "b"]);
     }
-    const part = await bucket.download(`proxied-${lacking.length}-`, { range: [1, 3] });
+    const part = await bucket.download("proxied-", { range: [1, 3] });
     expect(await new Response(part!.stream).text()).toBe('"a"');
   });
 });

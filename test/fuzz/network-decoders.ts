@@ -1,7 +1,13 @@
 /** The messages beside a sick node, around a broken link, and for retries after a move. */
 import fc from "fast-check";
 import { NOTICE } from "../../src/cluster/keys/request/early-responses.ts";
-import { LEASE_ANSWER, LEASE_QUESTION } from "../../src/cluster/membership/aside-messages.ts";
+import {
+  LEASE_ANSWER,
+  LEASE_QUESTION,
+  PADDED_LEASE_ANSWER,
+  decodeLease,
+  encodeLease,
+} from "../../src/cluster/membership/aside-messages.ts";
 import { CALL_CONTENT, CALL_DATAGRAM } from "../../src/cluster/membership/datagram-calls.ts";
 import { ATTEMPTS } from "../../src/cluster/membership/layout/hand-over-attempts.ts";
 import { ASIDE_CAUSES } from "../../src/cluster/peers/health/aside-verdict.ts";
@@ -32,6 +38,13 @@ const row = <Value>(
     ...message,
     refusals: ["decode"],
   });
+
+const lease = {
+  leaseMs: fc.nat(),
+  losesPackets: fc.boolean(),
+  cause: fc.constantFrom(...ASIDE_CAUSES),
+  delayMs: fc.nat(),
+};
 
 export const NETWORK_DECODERS = [
   row(
@@ -65,19 +78,20 @@ export const NETWORK_DECODERS = [
       link: delay,
     }),
   ),
+  row("granted lease", "membership/aside-messages.ts LEASE_ANSWER", LEASE_ANSWER, fc.record(lease)),
   row(
-    "granted lease",
-    "membership/aside-messages.ts LEASE_ANSWER",
-    LEASE_ANSWER,
-    fc.record({
-      leaseMs: fc.nat(),
-      hasDoubts: fc.boolean(),
-      doubted: bytes,
-      losesPackets: fc.boolean(),
-      cause: fc.constantFrom(...ASIDE_CAUSES),
-      delayMs: fc.nat(),
-    }),
+    "granted lease with padding",
+    "membership/aside-messages.ts PADDED_LEASE_ANSWER",
+    PADDED_LEASE_ANSWER,
+    fc.record({ ...lease, padding: fc.nat(0xffff) }),
   ),
+  decoder({
+    name: "granted lease of either format",
+    covers: ["cluster/membership/aside-messages.ts decodeLease"],
+    valid: fc.tuple(fc.record(lease), fc.constantFrom(16, 17)).map((each) => encodeLease(...each)),
+    decode: decodeLease,
+    refusals: ["decode"],
+  }),
   row(
     "datagram of a call",
     "membership/datagram-calls.ts CALL_DATAGRAM",

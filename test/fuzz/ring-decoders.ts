@@ -23,9 +23,9 @@ import { decodeReminder, encodeReminder } from "../../src/cluster/local/keyspace
 import {
   CLAIM_ANSWER,
   CLAIM_REQUEST,
-  JOIN_ANSWER,
+  PADDED_JOIN_ANSWER,
   JOIN_REQUEST,
-  type JoinAnswer,
+  type ClaimAnswer,
   type JoinRequest,
   readRequest,
 } from "../../src/cluster/membership/join-messages.ts";
@@ -80,19 +80,19 @@ const vote: fc.Arbitrary<votes.Vote> = fc.record({
   promised: ballot,
   accepted: fc.option(fc.record({ ballot, proposal }), { nil: undefined }),
 });
-const life = fc.record({ beforeMs: whole, startedMs: whole, nowMs: whole });
-const fresh: fc.Arbitrary<JoinAnswer["of"]> = some.layoutMember.map((member) => ({
+const padding = fc.record({ a: whole, b: whole, c: whole });
+const fresh: fc.Arbitrary<ClaimAnswer["of"]> = some.layoutMember.map((member) => ({
   kind: "fresh",
   member,
 }));
-const forked: fc.Arbitrary<JoinAnswer["of"]> = some.layoutState.map((layouts) => ({
+const forked: fc.Arbitrary<ClaimAnswer["of"]> = some.layoutState.map((layouts) => ({
   kind: "forked",
   fork: { name: "rehearsal", originId: some.CLUSTER_ID },
   clusterId: some.CLUSTER_ID,
   clusterSecret: some.CLUSTER_ID,
   layouts,
 }));
-const formed: fc.Arbitrary<JoinAnswer["of"]> = some.layoutState.map((layouts) => ({
+const formed: fc.Arbitrary<ClaimAnswer["of"]> = some.layoutState.map((layouts) => ({
   kind: "formed",
   clusterId: some.CLUSTER_ID,
   clusterSecret: some.CLUSTER_ID,
@@ -193,9 +193,11 @@ const ring: readonly Decoder[] = [
   }),
   decoder({
     name: "answer to a join request",
-    covers: ["cluster/membership/join-messages.ts JOIN_ANSWER"],
-    valid: fc.record({ life, of: fc.oneof(fresh, formed, forked) }).map(JOIN_ANSWER.encode),
-    decode: (input) => JOIN_ANSWER.encode(JOIN_ANSWER.decode(input)),
+    covers: ["cluster/membership/join-messages.ts PADDED_JOIN_ANSWER"],
+    valid: fc
+      .record({ padding, of: fc.oneof(fresh, formed, forked) })
+      .map(PADDED_JOIN_ANSWER.encode),
+    decode: (input) => PADDED_JOIN_ANSWER.encode(PADDED_JOIN_ANSWER.decode(input)),
     encode: (answer: Uint8Array) => answer,
     refusals: ["decode"],
     allocationBytes: 1024 * 1024,
@@ -303,11 +305,7 @@ const kept: readonly Decoder[] = [
   }),
   ...(
     [
-      [
-        "table-messages.ts BUCKET_NEWS",
-        BUCKET_NEWS,
-        fc.record({ isAsking: fc.boolean(), entries }),
-      ],
+      ["table-messages.ts BUCKET_NEWS", BUCKET_NEWS, entries],
       [
         "table-messages.ts TABLE_DIFFERENCE",
         TABLE_DIFFERENCE,

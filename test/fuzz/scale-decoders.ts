@@ -3,8 +3,6 @@ import fc from "fast-check";
 import { PASSED_ANSWER, PASSED_REQUEST } from "../../src/cluster/interface/admin/other-nodes.ts";
 import { SCRIPT_NEWS } from "../../src/cluster/whole-buckets/broadcast/shared-scripts.ts";
 import {
-  CURSOR_ANSWER,
-  CURSOR_QUESTION,
   PAGE_ANSWER,
   PAGE_QUESTION,
 } from "../../src/cluster/whole-buckets/listing/shared-cursors.ts";
@@ -68,22 +66,6 @@ export const SCALE_DECODERS: readonly Decoder[] = [
       .map(message.LOAD_ANSWER.encode),
     decode: message.LOAD_ANSWER.decode,
     encode: message.LOAD_ANSWER.encode,
-    refusals: ["decode"],
-  }),
-  decoder({
-    name: "question where a SCAN goes on",
-    covers: ["cluster/whole-buckets/listing/shared-cursors.ts CURSOR_QUESTION"],
-    valid: fc.nat().map((number) => CURSOR_QUESTION.encode(`${number}`)),
-    decode: CURSOR_QUESTION.decode,
-    encode: CURSOR_QUESTION.encode,
-    refusals: ["decode"],
-  }),
-  decoder({
-    name: "where a SCAN goes on",
-    covers: ["cluster/whole-buckets/listing/shared-cursors.ts CURSOR_ANSWER"],
-    valid: body.map(CURSOR_ANSWER.encode),
-    decode: CURSOR_ANSWER.decode,
-    encode: CURSOR_ANSWER.encode,
     refusals: ["decode"],
   }),
   decoder({

@@ -16,7 +16,10 @@ export const SIZE_DECODERS: readonly Decoder[] = [
     name: "question for the sizes of buckets",
     covers: ["cluster/whole-buckets/sizes/size-messages.ts"],
     valid: fc
-      .record({ names: fc.array(bucket, { maxLength: 3 }), wantsAges: fc.boolean() })
+      .record({
+        names: fc.array(bucket, { maxLength: 3 }),
+        padding: fc.uint8Array({ maxLength: 1 }),
+      })
       .map(SIZES_QUESTION.encode),
     decode: SIZES_QUESTION.decode,
     encode: SIZES_QUESTION.encode,

@@ -37,7 +37,7 @@ export const BUCKETS: readonly PlantedBug[] = [
     "A Redis write leaves the kind as it is.",
     {
       file: "cluster/whole-buckets/bucket-changes/automatic-kind.ts",
-      find: "if (!this.#isUnchosen(name) || this.isPending) return true;",
+      find: "if (!this.#isUnchosen(name)) return true;",
       replace: 'if (name !== "") return true;',
     },
   ),
@@ -57,7 +57,7 @@ export const BUCKETS: readonly PlantedBug[] = [
     "Beside a node that is down, the bucket stays ordinary.",
     {
       file: "cluster/whole-buckets/bucket-changes/automatic-kind.ts",
-      find: "if (!this.#isUnchosen(name) || this.isPending) return true;",
+      find: "if (!this.#isUnchosen(name)) return true;",
       replace: "if (!this.#isUnchosen(name) || this.#node.view.down.length > 0) return true;",
     },
   ),

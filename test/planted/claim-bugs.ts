@@ -23,8 +23,8 @@ export const CLAIM_BUGS: readonly PlantedBug[] = [
     "restart-not-reported",
     "Only the coordinator's own restart holds up a retry.",
     "peer-handler",
-    "presumed.length > 0 &&",
-    "false &&",
+    "presumed.length > 0 ?",
+    "false ?",
   ),
   foundIn("an increment counts once although its claims are evicted")(
     "eviction-forgets-claims",

@@ -199,21 +199,6 @@ describe.each(["a key", "a tombstone"])("a bucket with %s and no chosen kind", (
     ]);
     expect(redis("INCR a")[0]).toMatch(REFUSED);
   });
-
-  test("is served while a member runs 0.11.0, and named by doctor and the stop check", () => {
-    const ports = ({ name }) => ({ parameters: name === "n2" ? { announcedVersion: 15 } : {} });
-    const { redis, report, cluster, ask } = occupied(3, { ports });
-    expect(redis("INCR a")).toEqual([1]);
-    expect(ask("POST", "/redis/upstash", ["INCR", "a"]).status).toBe(200);
-    ask("PATCH", "/v1/buckets/empty", { ttl: 5 });
-    expect(named(report().findings)).toMatchObject([
-      { severity: "warning", message: expect.stringContaining("to app, upstash will") },
-    ]);
-    expect(cluster.json(0, "/v1/cluster/can-stop").refusedDatabases).toEqual(["app", "upstash"]);
-    expect(codeOf(ask("PATCH", "/v1/buckets/locks", { strong: true, readOnly: true }))).toBe(
-      "501 not-implemented",
-    );
-  });
 });
 
 test("doctor names an Upstash bucket once one of its writes was refused on any node", () => {

@@ -107,11 +107,10 @@ test("a cursor that overflows a double, or keeps only 14 digits, is refused with
   await expect(server.scan(Number(cursor).toPrecision(14))).rejects.toThrow("invalid cursor");
 });
 
-test("an exact cursor is an integer that survives a restart, and that 0.11.0 does not take for a key", async () => {
+test("an exact cursor is an integer that survives a restart", async () => {
   for (const length of [...LENGTHS, 1023]) {
     const { server, cursor, rest } = await pausedAt(length);
     expect(cursor).toMatch(/^[1-9]\d*$/);
-    expect(BigInt(cursor).toString(16)).not.toMatch(/^1(..)*$/);
     // The same number now stands for another position.
     server.restart(`${length}`);
     expect((await server.scan("0 COUNT 2"))[0].slice(0, 15)).toBe(cursor.slice(0, 15));

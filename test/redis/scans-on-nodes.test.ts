@@ -1,10 +1,5 @@
 /** `SCAN` through a load balancer that sends each page to the next of three nodes. */
 import { beforeAll, expect, test } from "bun:test";
-import { utf8Text } from "../../src/base/bytes.ts";
-import {
-  CURSOR_ANSWER,
-  CURSOR_QUESTION,
-} from "../../src/cluster/whole-buckets/listing/shared-cursors.ts";
 import { ScriptedCluster } from "../support/scripted-cluster.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 
@@ -59,13 +54,6 @@ test.each([
   };
   const whole = listingsOf(() => (send(0, ["SCAN", 0, "COUNT", 1000]) as Page)[1]);
   expect(listingsOf(() => scanAll(send, String))).toBeWithin(1, 3 * whole + 1);
-});
-
-test("a node of 0.11.0 may ask for the position alone", () => {
-  const [cursor] = port(0, ["SCAN", 0, "COUNT", 270]) as Page;
-  const [asked, asking] = cluster.nodes;
-  const { body } = asked.ask({ kind: "cursor", body: CURSOR_QUESTION.encode(cursor) }, asking);
-  expect(utf8Text(CURSOR_ANSWER.decode(body))).toBe(KEYS[269]);
 });
 
 test("when the node of a cursor is silent, an exact cursor goes on and a rounded one is refused", () => {

@@ -1,27 +1,12 @@
-/** The client of each release with a current node, and the current client with the nodes since 0.10.0. */
+/** The client of each release with a current node, and the current client with the node of the previous one. */
 import { expect } from "bun:test";
 import { basename, join } from "node:path";
 import { HutchClient } from "../../src/client/index.ts";
 import { NodeProcess, withDirectory, withNode } from "../harness/node-process.ts";
 import { checkOut, lackingHistory } from "./program.ts";
-import { RELEASES } from "./releases.ts";
+import { PREVIOUS_RELEASE, RELEASES } from "./releases.ts";
 import { ignoredOptions } from "../support/ignored-options.ts";
 import { testUnless } from "../harness/skips.ts";
-
-/** The current client does not support the nodes of these releases. */
-const BEFORE_0_10_0 = [
-  "97ae4f1",
-  "1f0a7ed",
-  "27fe801",
-  "f7d7dc4",
-  "63d81f5",
-  "7176083",
-  "94cccec",
-  "9848517",
-  "a822f37",
-  "b83a838",
-  "b97b9b1",
-];
 
 const times = (count: number, call: (index: number) => Promise<unknown>) =>
   Promise.all(Array.from({ length: count }, (_, index) => call(index)));
@@ -60,7 +45,7 @@ async function useOptions(client: HutchClient): Promise<void> {
 
 for (const release of RELEASES.map((path) => basename(path)))
   testUnless(lackingHistory(release))(
-    `the client of ${release} works with the current node, and since 0.10.0 the reverse`,
+    `the client of ${release} works with the current node, and for the previous release the reverse`,
     () =>
       withDirectory(async (directory) => {
         const checkout = await checkOut(release, join(directory, "released"));
@@ -72,7 +57,7 @@ for (const release of RELEASES.map((path) => basename(path)))
           expect(await ignoredOptions(current)).toEqual([]);
         });
 
-        if (BEFORE_0_10_0.includes(release)) return;
+        if (release !== PREVIOUS_RELEASE) return;
         const node = await NodeProcess.start(join(directory, "n1"), { checkout });
         try {
           const client = new HutchClient({ urls: [node.url] });

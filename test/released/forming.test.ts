@@ -5,8 +5,7 @@ import { Site, seedsOf } from "../e2e/set-up/site.ts";
 import { withDirectory } from "../harness/node-process.ts";
 import { testUnless } from "../harness/skips.ts";
 import { checkOut, lackingHistory } from "./program.ts";
-
-const LAST = "1e439ab5";
+import { PREVIOUS_RELEASE as LAST } from "./releases.ts";
 
 function withSite(body: (site: Site, checkout: string) => Promise<void>) {
   return withDirectory(async (directory) => {
@@ -20,7 +19,7 @@ function withSite(body: (site: Site, checkout: string) => Promise<void>) {
 }
 
 for (const older of [0, 1])
-  testUnless(lackingHistory(LAST))(`seed ${older + 1} of two runs 0.10.0`, () =>
+  testUnless(lackingHistory(LAST))(`seed ${older + 1} of two runs the previous release`, () =>
     withSite(async (site, checkout) => {
       const machines = site.machines(2);
       machines[older]!.checkout = checkout;
@@ -29,16 +28,18 @@ for (const older of [0, 1])
     }),
   );
 
-testUnless(lackingHistory(LAST))("a node without its directory stops beside 0.10.0", () =>
-  withSite(async (site, checkout) => {
-    const [n1, n2] = site.machines(2);
-    n2!.checkout = checkout;
-    await n1!.start();
-    await n2!.start({ seeds: n1!.peer });
-    await site.settled([n1!, n2!]);
-    await n1!.stop();
-    n1!.moveDataAway();
-    await n1!.launch().logged(/cluster of one/);
-    expect(await n1!.process.exited).toBe(78);
-  }),
+testUnless(lackingHistory(LAST))(
+  "a node without its directory stops beside the previous release",
+  () =>
+    withSite(async (site, checkout) => {
+      const [n1, n2] = site.machines(2);
+      n2!.checkout = checkout;
+      await n1!.start();
+      await n2!.start({ seeds: n1!.peer });
+      await site.settled([n1!, n2!]);
+      await n1!.stop();
+      n1!.moveDataAway();
+      await n1!.launch().logged(/cluster of one/);
+      expect(await n1!.process.exited).toBe(78);
+    }),
 );

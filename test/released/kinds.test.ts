@@ -38,6 +38,7 @@ describe.each(releases)("release $name", ({ release }) => {
     world.runUntil(expectRetriesRecognized(cluster.sendTo("n2")));
     world.runUntil(expectKindsUsable(cluster.sendTo("n3")));
     world.runUntil(expectHigherTokens(cluster.sendTo("n3"), made.fencingTokens));
+    if (made.early.includes("redis-strong")) world.runUntil(expectMarksKept(cluster.sendTo("n1")));
   });
 
   test("the snapshots of a cluster do the same", () => {
@@ -126,6 +127,13 @@ async function expectKindsUsable(send: Send): Promise<void> {
   await ask("PUT /v1/kv/cache/page", { body: "cached" });
   const caches = [{ bucket: "cache", policy: "lfu" }];
   expect(await (await ask("GET /v1/caches")).json()).toMatchObject({ caches });
+}
+
+/** The properties that buckets have since 0.12.0. */
+async function expectMarksKept(send: Send): Promise<void> {
+  const shown = async (bucket: string) => (await askWith(send)(`GET /v1/buckets/${bucket}`)).json();
+  expect(await shown("redis-strong")).toMatchObject({ strong: true, kindChosen: false });
+  expect(await shown("strong-archive")).toMatchObject({ strong: true, readOnly: true });
 }
 
 async function expectRetriesRecognized(send: Send): Promise<void> {

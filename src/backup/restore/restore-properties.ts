@@ -22,8 +22,7 @@ export async function restoreProperties(
   const { links = [] } = bucket;
   const properties = restorableOf(bucket);
   const path = `/v1/restore/${target}?until=${savedMs}`;
-  const patch = (): Promise<unknown> =>
-    client.ask("PATCH", path, properties).catch(explainOlderNode);
+  const patch = (): Promise<unknown> => client.ask("PATCH", path, properties);
   const here = (await withRetries(patch, "trying again")) as BucketProperties; // by the node's contract
   const saved = { ...DEFAULT_BUCKET_PROPERTIES, ...properties };
   if (kindOf(here) !== kindOf(saved)) throw otherKind(target, here, saved);
@@ -76,15 +75,13 @@ export async function previewProperties(
 
 /**
  * The links lead to the partners of the saved cluster, which a copy must not join unasked. The command of an older
- * release saves the `size` that a newer node shows, which is no property. `kindChosen` is sent only where the node
- * would not assume it, because a node of 0.11.0 refuses it.
+ * release saves the `size` that a newer node shows, which is no property.
  */
 function restorableOf(
   bucket: NamedBucket & { readonly size?: unknown },
 ): Partial<BucketProperties> {
   const { name: _, size: _size, impliedLinks: _notes, links: _links, ...rest } = bucket;
-  const { kindChosen = rest.strong, ...properties } = rest;
-  return kindChosen === properties.strong ? properties : { ...properties, kindChosen };
+  return rest;
 }
 
 /** A property with its two values as JSON. */
@@ -130,14 +127,4 @@ function otherKind(target: string, here: BucketProperties, saved: BucketProperti
 
 function kindOf({ strong, cache }: BucketProperties): string {
   return cache ? "a cache" : strong ? "strong" : "an ordinary bucket";
-}
-
-/** A node of 0.11.0 refuses `kindChosen` of a later backup. */
-function explainOlderNode(cause: unknown): never {
-  if (!(cause instanceof HutchError && cause.message.includes('"kindChosen"'))) throw cause;
-  throw new HutchError(
-    "not-implemented",
-    "Cannot restore: the node runs an older version; upgrade it, or use the hutch of its version",
-    { cause },
-  );
 }

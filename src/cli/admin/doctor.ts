@@ -10,7 +10,6 @@ import { clustersAmong } from "../console/same-cluster.ts";
 import { printAnswer } from "../console/screen.ts";
 import { counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
-import { findingBeforeUpgrade } from "../console/unchosen-buckets.ts";
 import { writeReport } from "./doctor-report.ts";
 import { doctorLines } from "./finding-lines.ts";
 
@@ -34,7 +33,7 @@ async function reportOf(options: Options): Promise<FindingsReport> {
   const send = sendAs(options, ANSWER_TIMEOUT_MS);
   const client = new Client({ urls: urlsFrom(options), send, checksAddresses: false });
   const clusters = await clustersAmong(urlsFrom(options), options);
-  if (clusters === "") return withUpgradeFinding(client, await ask(client, "/v1/cluster/findings"));
+  if (clusters === "") return ask(client, "/v1/cluster/findings");
   const finding = addressesDiffer(clusters);
   const report = await ask(client, "/v1/cluster/findings").catch((thrown: unknown) => {
     // The token may be that of the other cluster.
@@ -42,15 +41,6 @@ async function reportOf(options: Options): Promise<FindingsReport> {
     throw thrown;
   });
   return { ...report, findings: [finding, ...report.findings] };
-}
-
-/** The responding node may be one that does not know this finding. */
-async function withUpgradeFinding(client: Client, report: FindingsReport): Promise<FindingsReport> {
-  const { findings, versions } = report;
-  const hasOlderNode = versions.some(({ version }) => Bun.semver.satisfies(version, "<0.12.0"));
-  if (!hasOlderNode || findings.some(({ code }) => code === "redis-writes-refused")) return report;
-  const finding = await findingBeforeUpgrade(client);
-  return finding === undefined ? report : { ...report, findings: [...findings, finding] };
 }
 
 function addressesDiffer(clusters: string): Finding {

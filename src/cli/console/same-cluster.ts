@@ -7,10 +7,10 @@ import {
   differentClusters,
 } from "../../base/cluster-tag.ts";
 import { HutchError } from "../../base/errors.ts";
-import { Client, type Send } from "../../client/client.ts";
+import type { Client, Send } from "../../client/client.ts";
 import { shownUrl } from "../../client/wire/node-url.ts";
 import { ask } from "../../administration/answers.ts";
-import { sendAs, sendWithoutToken } from "./credentials.ts";
+import { sendWithoutToken } from "./credentials.ts";
 import type { Options } from "./option-values.ts";
 import { note, visible } from "./terminal.ts";
 
@@ -20,17 +20,12 @@ const PROBE_MS = 2000;
 /** Names one address of each cluster, or returns "" if all nodes that respond are in the same one. */
 export async function clustersAmong(urls: readonly string[], options: Options): Promise<string> {
   if (urls.length < 2) return "";
-  const send = sendAs(options, PROBE_MS);
-  const probes = await Promise.allSettled(urls.map((url) => tagAt(url, send)));
+  const send = sendWithoutToken(options, PROBE_MS);
+  const probes = await Promise.allSettled(
+    urls.map((url) => healthAt(url, send).then(clusterTagIn)),
+  );
   const tags = probes.map((probe) => (probe.status === "fulfilled" ? probe.value : undefined));
   return differentClusters(urls.map(shownUrl), tags);
-}
-
-async function tagAt(url: string, send: Send): Promise<string | undefined> {
-  const response = await healthAt(url, send);
-  // A node of 0.10.0 tells its cluster only to a token that may read it.
-  if (!response.headers.has(CLUSTER_HEADER)) return tagOf(new Client({ urls: [url], send }));
-  return clusterTagIn(response);
 }
 
 async function healthAt(url: string, send: Send): Promise<Response> {
@@ -61,7 +56,7 @@ const ownTags = new WeakMap<Options, Promise<string>>();
 
 /**
  * Checks an address that the cluster of `given` has named. From this machine, it may lead to a node of another cluster,
- * which must get neither requests nor the token. A node of 0.10.0 passes.
+ * which must get neither requests nor the token.
  *
  * @throws HutchError `node-unreachable`
  */
@@ -73,7 +68,6 @@ export async function requireClusterOf(
   const tag = (await healthAt(url, sendWithoutToken(options, PROBE_MS))).headers.get(
     CLUSTER_HEADER,
   );
-  if (tag === null) return;
   if (!ownTags.has(options)) ownTags.set(options, tagOf(given()));
   const own = await ownTags.get(options)!.catch((thrown: unknown) => {
     ownTags.delete(options);

@@ -89,7 +89,7 @@ export class IncrementSender {
 
   async #newPage(client: Client, lines: readonly NumberedRow[]): Promise<UnsettledPage> {
     const idempotencyKey = crypto.randomUUID();
-    // A cache ignores the key, and so does a node of 0.11.0 or earlier. An empty import shows both.
+    // A cache ignores the key, which an empty import shows.
     this.#recognisesKeys ??= await client.exchange(
       importRequest(this.#bucket, this.#mode, [], { idempotencyKey }),
       async (response) => {
@@ -114,7 +114,7 @@ function unknownOutcome(lines: readonly NumberedRow[]): TypingMistake {
   const [first, last] = [lines[0]!.row.line, lines.at(-1)!.row.line];
   return new TypingMistake(
     `Cannot tell whether the increments in lines ${first} to ${last} were applied: their response was lost, and ` +
-      "a repeat would not be recognised, as after nine minutes, in a cache, or by an older node",
+      "a repeat would not be recognised, as after nine minutes, or in a cache",
     `compare their counters; --from-line ${first} applies these lines again, and --from-line ${last + 1} skips them`,
     "bad-request",
   );

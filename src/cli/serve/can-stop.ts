@@ -1,13 +1,11 @@
 /** `hutch health --can-stop`: whether every partition keeps its quorums without a node. */
 import type { StopVerdict } from "../../administration/transfers.ts";
-import { AFTER_UPGRADE, unchosenFinding } from "../../administration/unchosen-kind.ts";
 import { HutchError } from "../../base/errors.ts";
 import { fewNames } from "../../base/text/uncounted.ts";
 import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { counted } from "../console/table.ts";
-import { note, print, visible } from "../console/terminal.ts";
-import { findingBeforeUpgrade } from "../console/unchosen-buckets.ts";
+import { print, visible } from "../console/terminal.ts";
 
 /** Throws `unavailable` if the node has to keep running. */
 export async function canStop(options: Options): Promise<void> {
@@ -17,17 +15,6 @@ export async function canStop(options: Options): Promise<void> {
   const query = named === undefined ? "" : `?nodes=${encodeURIComponent(named)}`;
   // The OpenAPI document defines the response.
   const verdict = (await client.json(`/v1/cluster/can-stop${query}`)) as StopVerdict;
-  report(verdict);
-  const refused = verdict.refusedDatabases;
-  if (refused?.length === 0) return;
-  const finding = refused
-    ? unchosenFinding(refused, AFTER_UPGRADE)
-    : await findingBeforeUpgrade(client);
-  if (finding !== undefined)
-    note(`hutch: warning: ${visible(`${finding.message} ${finding.remedy}`)}`);
-}
-
-function report(verdict: StopVerdict): void {
   const { partitions, bucketsWithoutSpare } = verdict;
   const names = fewNames(verdict.nodes);
   if (!verdict.canStop)

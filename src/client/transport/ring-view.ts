@@ -120,8 +120,8 @@ export class RingView {
 
   /**
    * Adds a node once it has confirmed its name and its cluster. From here, its address may lead nowhere, or to a node
-   * of another cluster with the same name. A node of 0.10.0 names no cluster, and is taken by its name. A starting or
-   * foreign one is asked again after the next refresh. Never rejects.
+   * of another cluster with the same name. A starting or foreign one is asked again after the next refresh.
+   * Never rejects.
    */
   async #meet(id: string): Promise<void> {
     const url = this.#unprobed.get(id);
@@ -131,9 +131,9 @@ export class RingView {
     this.#probes++;
     const answer = await probe(this.#platform, `${url}/healthz`);
     this.#probes--;
-    const tag = answer?.headers.get(CLUSTER_HEADER) ?? this.#cluster;
-    if (tag !== this.#cluster) return;
-    if (answer?.headers.get("X-Node") === id) this.#pool.learn(id, url, tag);
+    const tag = answer?.headers.get(CLUSTER_HEADER);
+    if (tag && tag !== this.#cluster) return;
+    if (tag && answer?.headers.get("X-Node") === id) this.#pool.learn(id, url, tag);
     else if (this.#addresses.get(id) === url) this.#addresses.delete(id);
   }
 }

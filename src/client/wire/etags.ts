@@ -17,19 +17,6 @@ export function etagIn(headers: Headers): string {
 }
 
 /**
- * `Content-Encoding` may be a proxy's, and `update` must not store the value so. A node before 0.12.0 sends no other
- * header, so its encoding counts only if the response shows no sign of a proxy that compresses.
- */
-export function storedEncodingIn(headers: Headers): string | undefined {
-  const isUntouched =
-    headers.get("ETag") === etagIn(headers) && !/accept-encoding/i.test(headers.get("Vary") ?? "");
-  return (
-    headers.get("X-Stored-Encoding") ??
-    ((isUntouched && headers.get("Content-Encoding")) || undefined)
-  );
-}
-
-/**
  * The condition of a write that replaces only this version. An empty `ifMatch` would be no condition.
  *
  * @param isExact the bucket is known to be strong or a cache, where a context is a compare-and-swap too

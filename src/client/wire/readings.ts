@@ -16,7 +16,7 @@ import type {
   ValueEntry,
   Written,
 } from "../values/types.ts";
-import { etagIn, storedEncodingIn } from "./etags.ts";
+import { etagIn } from "./etags.ts";
 import { readBytes, readText } from "./long-body.ts";
 import { isRetry, problemOf, textOfHeader } from "./wire.ts";
 
@@ -94,7 +94,8 @@ export function factsOf(headers: Headers): Omit<ValueEntry<unknown>, "kind" | "k
     expiresAt: headers.get("X-Expires-At") ?? undefined,
     metadata: metadataOf(headers),
     contentType: headers.get("Content-Type") ?? "",
-    contentEncoding: storedEncodingIn(headers),
+    // `Content-Encoding` may be a proxy's, and `update` must not store the value so.
+    contentEncoding: headers.get("X-Stored-Encoding") ?? undefined,
   };
 }
 

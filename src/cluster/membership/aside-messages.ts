@@ -1,20 +1,21 @@
 /** The request to stand aside, and the lease in its response (`slow-nodes.ts`). */
 import {
   type ValueOf,
-  bytesUpTo,
   choice,
   flag,
   message,
   optional,
   struct,
+  u16,
   varint,
   whole,
 } from "../../base/encoding/message-table.ts";
+import { has } from "../peers/capabilities.ts";
 import { ASIDE_CAUSES } from "../peers/health/aside-verdict.ts";
 import { DELAY } from "../peers/health/link-delay.ts";
 
 const FORMAT = 1;
-const DOUBT_FILTER_BYTES = 1024;
+const ANSWER_FORMAT = 2;
 
 const question = struct({
   /** The caller's `Condition`. It omits its network without a recent late write or lost ping. */
@@ -24,20 +25,33 @@ const question = struct({
   /** What the caller has proven of its link to the receiver. */
   link: optional(DELAY),
 });
-const answer = struct({
+const lease = {
   /** 0 for a node that does not stand aside. */
   leaseMs: varint,
-  /** These two have their place on the wire, but no node reads them. */
-  hasDoubts: flag,
-  doubted: bytesUpTo(DOUBT_FILTER_BYTES),
+};
+const grounds = {
   cause: choice(ASIDE_CAUSES, "cause"),
   delayMs: whole,
   /** It has found packet loss, and needs that of the caller for the comparison. */
   losesPackets: flag,
-});
+};
+const answer = struct({ ...lease, ...grounds });
 export type LeaseQuestion = ValueOf<typeof question>;
 export type LeaseAnswer = ValueOf<typeof answer>;
 
 /** These travel in datagrams, and at a broken link also through a relay. */
 export const LEASE_QUESTION = message(question, FORMAT);
-export const LEASE_ANSWER = message(answer, FORMAT);
+export const LEASE_ANSWER = message(answer, ANSWER_FORMAT);
+
+/** What a node without `unpaddedMessages` sends and expects. */
+export const PADDED_LEASE_ANSWER = message(struct({ ...lease, padding: u16, ...grounds }), FORMAT);
+
+/** @param version the protocol version of the caller */
+export function encodeLease(granted: LeaseAnswer, version: number): Uint8Array {
+  if (has(version, "unpaddedMessages")) return LEASE_ANSWER.encode(granted);
+  return PADDED_LEASE_ANSWER.encode({ ...granted, padding: 1 });
+}
+
+export function decodeLease(body: Uint8Array): LeaseAnswer {
+  return (body[0] === FORMAT ? PADDED_LEASE_ANSWER : LEASE_ANSWER).decode(body);
+}

@@ -27,7 +27,7 @@ import type { NodeConfig, NodeDirectory } from "../local/node/node-config.ts";
 import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
-import type { KnockMessage, KnockReply, PeerRequest } from "../peers/peer-messages.ts";
+import type { KnockMessage, KnockReply, PeerRequest, Sender } from "../peers/peer-messages.ts";
 import { hasCluster, readRefusal, refuseOtherVersion, uncertified } from "../peers/peer-refusal.ts";
 import { addressObjection } from "./first-seed.ts";
 import { FoundingClaim, type Rival } from "./founding-claim.ts";
@@ -35,9 +35,9 @@ import {
   CLAIM_ANSWER,
   type ClaimAnswer,
   type FormedCluster,
-  JOIN_ANSWER,
   type JoinRequest,
   NO_CLAIM,
+  answerToJoin,
   askToJoin,
   readRequest,
 } from "./join-messages.ts";
@@ -69,8 +69,6 @@ export class Formation {
   private readonly config: NodeConfig;
   private readonly directory: NodeDirectory;
   private readonly peers: PeerClient;
-  private readonly beforeMs: number;
-  private readonly startedMs: number;
   /** This node, once it belongs to a cluster. */
   private local: NodeParts | undefined;
   /** Fresh nodes that have asked, by id. */
@@ -78,22 +76,13 @@ export class Formation {
   private readonly claim: FoundingClaim;
   private isFirstSeed: boolean;
 
-  /**
-   * @param directory has generated the id, secret and number of partitions for a cluster that this node founds
-   * @param beforeMs when this node was last alive before this start; 0 for never
-   */
-  constructor(config: NodeConfig, directory: NodeDirectory, peers: PeerClient, beforeMs: number) {
+  /** @param directory has generated the id, secret and number of partitions for a cluster that this node founds */
+  constructor(config: NodeConfig, directory: NodeDirectory, peers: PeerClient) {
     this.config = config;
     this.directory = directory;
     this.peers = peers;
-    this.beforeMs = beforeMs;
-    this.startedMs = this.nowMs();
     this.claim = new FoundingClaim(config.self.id);
     this.isFirstSeed = config.seeds[0] === config.self.peerAddress;
-  }
-
-  private nowMs(): number {
-    return Math.max(0, this.peers.options.clock.wallMs());
   }
 
   /** From now on, joining nodes are sent the current state of the cluster. Call this once that is durable. */
@@ -106,13 +95,10 @@ export class Formation {
    * Responds to a joining node. Throws `duplicate-node-id` if the name is taken, and `bad-request` for a malformed
    * request.
    */
-  answer({ body }: KnockMessage): KnockReply {
+  answer({ body }: KnockMessage, { version }: Sender): KnockReply {
     const request = readRequest(body);
     const of = this.local === undefined ? this.asFresh(request) : asMember(this.local, request);
-    if (request.isClaiming === undefined) {
-      const life = { beforeMs: this.beforeMs, startedMs: this.startedMs, nowMs: this.nowMs() };
-      return { kind: "knock", body: JOIN_ANSWER.encode({ life, of }) };
-    }
+    if (request.isClaiming === undefined) return { kind: "knock", body: answerToJoin(of, version) };
     const { isClaiming, rivals } = of.kind === "fresh" ? this.claim : NO_CLAIM;
     const view = this.local?.view;
     const namesake = view?.layout.members.find(({ name }) => name === request.member.name);

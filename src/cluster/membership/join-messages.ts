@@ -1,9 +1,8 @@
 /**
  * The bodies of the knocks by which a cluster forms (`formation.ts`).
  *
- * Every release reads version 1. Version 2 adds the claim to found a cluster (`founding-claim.ts`) and the current
- * address of a namesake (`lost-directory-guard.ts`). A response has the version of its request. Release 0.10.0
- * refuses version 2, and is asked again with version 1.
+ * A request of version 2 adds the claim to found a cluster (`founding-claim.ts`). A node sends it if it is its own
+ * first seed, or wants the current address of a namesake (`lost-directory-guard.ts`).
  */
 import { readSent } from "../../base/encoding/byte-reader.ts";
 import {
@@ -23,6 +22,7 @@ import {
 import { HutchError } from "../../base/errors.ts";
 import { MEMBER_TEXT_BYTES_MAX } from "../../ring/layout.ts";
 import type { ClusterIds } from "../../storage/store.ts";
+import { has } from "../peers/capabilities.ts";
 import type { KnockAnswer } from "../peers/peer-knock.ts";
 import type { FailedReply, KnockMessage } from "../peers/peer-messages.ts";
 import type { Hello } from "../peers/peer-protocol.ts";
@@ -45,12 +45,6 @@ export const CLAIM_REQUEST: Message<ValueOf<typeof REQUEST_WITH_CLAIM>> = messag
 /** `isClaiming` is absent in version 1, which a node sends unless it is its own first seed. */
 export type JoinRequest = ValueOf<typeof REQUEST> & { readonly isClaiming?: boolean };
 
-/**
- * A node's uptime: when its previous process was last alive (0 for never) and when the current one started. Unix ms by
- * its own clock. It has its place on the wire, but no node reads it.
- */
-const LIFE = struct({ beforeMs: varint, startedMs: varint, nowMs: varint });
-
 /** Copied, because it outlives its message. */
 const secret: Field<Uint8Array> = {
   ...raw(ID_BYTES),
@@ -70,9 +64,9 @@ const of = variants(
   { fresh: [0, struct({ member: newcomer.member })], formed: [1, FORMED], forked: [2, FORKED] },
   "answer",
 );
-const ANSWER = struct({ life: LIFE, of });
-export type JoinAnswer = ValueOf<typeof ANSWER>;
-export const JOIN_ANSWER: Message<JoinAnswer> = message(ANSWER, VERSION);
+/** What a node without `unpaddedMessages` sends and expects in response to version 1. */
+const PADDED = struct({ padding: struct({ a: varint, b: varint, c: varint }), of });
+export const PADDED_JOIN_ANSWER: Message<ValueOf<typeof PADDED>> = message(PADDED, VERSION);
 
 const address = text(MEMBER_TEXT_BYTES_MAX);
 const ANSWER_WITH_CLAIM = struct({
@@ -94,25 +88,26 @@ export function readRequest(body: Uint8Array): JoinRequest {
   return readSent(() => table.decode(body), "Cannot read the join request: ");
 }
 
-/**
- * Sends the request in the newest version that it needs and the other node reads.
- *
- * @throws HutchError `duplicate-node-id`; anything else says why there is no response
- */
+/** The response to a request without a claim, on a link of that protocol version. */
+export function answerToJoin(of: ClaimAnswer["of"], version: number): Uint8Array {
+  if (has(version, "unpaddedMessages")) return CLAIM_ANSWER.encode({ ...NO_CLAIM, of });
+  return PADDED_JOIN_ANSWER.encode({ padding: { a: 0, b: 0, c: 0 }, of });
+}
+
+/** @throws HutchError `duplicate-node-id`; anything else says why there is no response */
 export async function askToJoin(
   knock: (message: KnockMessage) => Promise<KnockAnswer>,
   { isClaiming, ...request }: JoinRequest,
 ): Promise<ClaimAnswer & { readonly hello: Hello }> {
-  if (isClaiming !== undefined) {
-    const body = CLAIM_REQUEST.encode({ ...request, isClaiming });
-    const { hello, reply } = await knock({ kind: "knock", body });
-    if (reply.kind === "knock") return { ...CLAIM_ANSWER.decode(reply.body), hello };
-    // A node that reads claims must not be taken for one that makes none.
-    if (reply.code !== "bad-request") throw errorOf(reply);
-  }
-  const { hello, reply } = await knock({ kind: "knock", body: JOIN_REQUEST.encode(request) });
+  const body =
+    isClaiming === undefined
+      ? JOIN_REQUEST.encode(request)
+      : CLAIM_REQUEST.encode({ ...request, isClaiming });
+  const { hello, reply } = await knock({ kind: "knock", body });
   if (reply.kind !== "knock") throw errorOf(reply);
-  return { ...NO_CLAIM, of: JOIN_ANSWER.decode(reply.body).of, hello };
+  if (reply.body[0] === VERSION)
+    return { ...NO_CLAIM, of: PADDED_JOIN_ANSWER.decode(reply.body).of, hello };
+  return { ...CLAIM_ANSWER.decode(reply.body), hello };
 }
 
 function errorOf({ code, message: reason }: FailedReply): Error {

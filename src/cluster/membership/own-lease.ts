@@ -1,5 +1,4 @@
 /** This node's side of standing aside: it judges itself against a caller, finishes its writes, and grants a lease. */
-import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import {
@@ -41,15 +40,7 @@ export class OwnLease {
     const nowMs = clock.monoMs();
     const { untilMs = nowMs, cause = "slow", delayMs = 0 } = aside.leaseOf(id) ?? {};
     const losesPackets = 2 * (lossPercent ?? 0) >= LOSS_PERCENT_MIN;
-    return {
-      leaseMs: Math.floor(untilMs - nowMs),
-      // An older caller knows no claims, so its lookups must never skip this node.
-      hasDoubts: true,
-      doubted: EMPTY_BYTES,
-      cause,
-      delayMs,
-      losesPackets,
-    };
+    return { leaseMs: Math.floor(untilMs - nowMs), cause, delayMs, losesPackets };
   }
 
   #standAside(verdict: AsideVerdict): void {

@@ -18,8 +18,9 @@ import { LOSSY_TAIL_MS } from "../peers/health/aside-verdict.ts";
 import type { OwnDelay } from "../peers/health/own-delay.ts";
 import { type Topics, hear } from "../peers/topics.ts";
 import {
-  LEASE_ANSWER,
   LEASE_QUESTION,
+  decodeLease,
+  encodeLease,
   type LeaseAnswer,
   type LeaseQuestion,
 } from "./aside-messages.ts";
@@ -80,7 +81,8 @@ export class SlowNodes implements Mechanism {
   }
 
   async #answer(body: Uint8Array, from: NodeId): Promise<Uint8Array> {
-    return LEASE_ANSWER.encode(await this.#lease.grant(from, LEASE_QUESTION.decode(body)));
+    const granted = await this.#lease.grant(from, LEASE_QUESTION.decode(body));
+    return encodeLease(granted, this.#node.cluster.versions.of(from) ?? 0);
   }
 
   stop(): void {
@@ -183,7 +185,7 @@ export class SlowNodes implements Mechanism {
     const repeatMs = REPEAT_MS[this.#node.cluster.aside.causeOf(peer) ?? "none"];
     const direct = this.#calls
       .call(peer, question, ASK_TIMEOUT_MS, repeatMs)
-      .then((answer) => answer && LEASE_ANSWER.decode(answer));
+      .then((answer) => answer && decodeLease(answer));
     const { relay } = this.#node.cluster;
     if (!relay.goesAround(peer)) return direct;
     // A broken pair passes no datagram, whereas a lossy node may respond to nothing else.
@@ -192,7 +194,7 @@ export class SlowNodes implements Mechanism {
       relay,
       peer,
       { topic: "lease", body: plain },
-      LEASE_ANSWER,
+      { decode: decodeLease },
       ASK_TIMEOUT_MS,
       "client",
     );

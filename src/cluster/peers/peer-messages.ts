@@ -288,7 +288,7 @@ export interface ClaimedReply {
   readonly entry: Uint8Array;
   /** The nodes that have claimed the write there, without the two ends. */
   readonly claimants: readonly NodeId[];
-  /** The replicas whose claims it may have forgotten (`missed-claims.ts`). Since version 16. */
+  /** The replicas whose claims it may have forgotten (`missed-claims.ts`). */
   readonly presumed?: readonly NodeId[];
 }
 

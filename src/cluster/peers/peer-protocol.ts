@@ -49,7 +49,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const VERSIONS: VersionRange = { min: 15, max: 17 };
+export const VERSIONS: VersionRange = { min: 16, max: 17 };
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;
@@ -103,7 +103,7 @@ const CRC_OFFSET = 1;
 const CRC_END = 5;
 /** kind u8, bytes u32 */
 const FRAME_HEAD_BYTES = 5;
-/** Frozen: the kind of a frame whose request has its record compressed. Since version 15. */
+/** Frozen: the kind of a frame whose request has its record compressed. */
 const COMPRESSED_CODE = 127;
 const BUDGET_MS_MAX = 0xffffffff;
 

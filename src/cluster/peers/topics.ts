@@ -61,7 +61,7 @@ export async function hear<Answer>(
   peers: Caller,
   node: NodeId,
   question: Question,
-  answer: Message<Answer>,
+  answer: Pick<Message<Answer>, "decode">,
   timeoutMs: number,
   priority: PeerPriority,
 ): Promise<Answer | undefined> {

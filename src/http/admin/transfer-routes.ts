@@ -18,7 +18,6 @@ import type { Exchange } from "../exchange/exchange.ts";
 import { readJson } from "../exchange/json-body.ts";
 import type { Route } from "../exchange/route.ts";
 import { JSON_PROBLEMS, jsonBody, view } from "../exchange/route-rows.ts";
-import { refusedAfterUpgrade } from "../findings/database-findings.ts";
 import { NODE_HEADERS } from "../request/header-schema.ts";
 import { spelledSize } from "../text/spelled.ts";
 
@@ -226,5 +225,5 @@ async function verdictOf(exchange: Exchange): Promise<StopVerdict> {
     if (health !== undefined && reach !== undefined) heard.set(node.name, { ...health, ...reach });
     else heard.delete(node.name);
   }
-  return { ...check.verdict(heard), refusedDatabases: await refusedAfterUpgrade(exchange) };
+  return check.verdict(heard);
 }

@@ -225,9 +225,6 @@ export const ADMIN_SCHEMAS = {
     waitingFor: about("Their other replicas that do not count now.", TEXTS),
     neverVoting: optional(about("Those of them that run with `fsync=os`.", TEXTS)),
     bucketsWithoutSpare: about("Caches, and the buckets that need all replicas.", TEXTS),
-    refusedDatabases: optional(
-      about("The buckets whose Redis writes will be refused when a running upgrade ends.", TEXTS),
-    ),
   }),
   ScaleAdvice: objectOf<ScaleSummary>({
     nodes: INTEGER,

@@ -50,8 +50,6 @@ interface AutomaticKindApi {
   unchosenDatabases(): readonly string[];
   /** Those of the buckets whose Redis writes a cluster refuses. */
   refusedAmong(buckets: readonly string[]): Promise<readonly string[]>;
-  /** A member runs a release before this rule, so no write is refused yet. */
-  readonly isPending: boolean;
 }
 
 interface KeyApi {

@@ -88,7 +88,7 @@ const CAUSES: readonly Cause[] = [
     fits: having("other-version"),
     advice: (nodes) =>
       `The release on ${nodes} shares no protocol version with the others. ` +
-      "Upgrade releases before 0.10.0 to 0.11.0 first, " +
+      "Upgrade older releases to 0.12.0 first, " +
       "or stop the whole cluster and start all nodes on the new version.",
   },
   {

@@ -82,10 +82,9 @@ export class Stage {
     makeBuckets(this.cluster, this.#buckets);
   }
 
-  /** Whether the first Redis write makes its bucket strong, which an older member or a short `gc-delay` prevents. */
+  /** Whether the first Redis write makes its bucket strong, which a short `gc-delay` prevents. */
   get hasStrongDatabases(): boolean {
-    const { olderNodes = [] } = this.plan;
-    return olderNodes.length === 0 && this.cluster.config.gcDelayMs >= STRONG_GC_DELAY_MS_MIN;
+    return this.cluster.config.gcDelayMs >= STRONG_GC_DELAY_MS_MIN;
   }
 
   /** The Unix time of a correct clock. */
@@ -104,12 +103,10 @@ export class Stage {
    * themselves first attempts.
    */
   mayMissClaim(fromMs: number, untilMs: number, areRetriesMarked = false): boolean {
-    const { cluster, plan } = this;
+    const { cluster } = this;
     const isWithin = (atMs: number): boolean => atMs >= fromMs && atMs <= untilMs;
-    const { olderNodes = [] } = plan;
     if (cluster.layoutChangesMs.some(isWithin) && this.wasTrouble(fromMs, untilMs)) return true;
-    const isRestartSafe =
-      !areRetriesMarked && olderNodes.length === 0 && cluster.config.fsync !== "os";
+    const isRestartSafe = !areRetriesMarked && cluster.config.fsync !== "os";
     if (isRestartSafe) return false;
     return cluster.hasEndBetween(fromMs, untilMs) && this.#wasWidespread(fromMs, untilMs);
   }

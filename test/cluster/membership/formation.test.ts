@@ -73,9 +73,10 @@ async function clustersOf({ nodes, seeds, names = {}, advertised = {}, isSealed 
     const config = { self, seeds, replaces: "", n: 3 };
     const directory = { identity: { clusterId, clusterSecret, q: 16 } };
     const peers = new PeerClient({ ...options, addressOf: () => undefined });
-    const formation = new Formation(config as never, directory as never, peers, 0);
+    const formation = new Formation(config as never, directory as never, peers);
     const handler = {
-      handle: (request, _sender, _budgetMs, waiter) => tell(waiter, formation.answer(request)),
+      handle: (request, sender, _budgetMs, waiter) =>
+        tell(waiter, formation.answer(request, sender)),
     };
     void new PeerServer({ ...options, handler });
     void formation.find().then((found) => {

@@ -1,12 +1,8 @@
 /** Nodes form a cluster from drawn lists of seeds and in drawn orders, and an operator's mistake founds no second one. */
 import { expect } from "bun:test";
-import { readU32 } from "../../../src/base/encoding/byte-reader.ts";
 import { messageOf } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { FrameReader, VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { formatAddress } from "../../../src/config/setting-kinds.ts";
-import { crc32 } from "../../../src/kernels/kernels.ts";
-import type { Link, LinkEvents, PeerPorts } from "../../../src/ports/transport.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 import { put } from "../../support/sim-requests.ts";
@@ -26,51 +22,15 @@ function shuffled<T>(prng: Prng, items: readonly T[]): T[] {
 const foundersOf = ({ world }: SimCluster) =>
   world.log.filter(({ event }) => event === "cluster_founded").map(({ node }) => node);
 
-/** Releases up to 0.10.0 neither send nor read version 2 of a join request. Here it becomes one that no node reads. */
-function withoutClaims({ transport, datagrams }: PeerPorts): PeerPorts {
-  const garbled = (original: Uint8Array) => {
-    const message = original.slice();
-    const frames = new FrameReader(message, VERSIONS.max);
-    const request = frames.next() && !frames.isReply ? frames.readRequest() : undefined;
-    if (request?.kind !== "knock" || request.body[0] !== 2) return original;
-    request.body[0] = 0xff;
-    new DataView(message.buffer).setUint32(1, crc32(message.subarray(5)), true);
-    expect(readU32(message, 1)).not.toBe(readU32(original, 1));
-    return message;
-  };
-  const older = (open: (link: Link) => LinkEvents) => (link: Link) => {
-    const send = link.send.bind(link);
-    const events = open(Object.assign(link, { send: (bytes: Uint8Array) => send(garbled(bytes)) }));
-    return {
-      message: (bytes: Uint8Array) => events.message(garbled(bytes)),
-      ended: (reason: string) => events.ended(reason),
-    };
-  };
-  return {
-    datagrams,
-    transport: {
-      connect: (to, hello, timeoutMs, open) => transport.connect(to, hello, timeoutMs, older(open)),
-      onConnect: (accept) =>
-        transport.onConnect((...request) => {
-          const answer = accept(...request);
-          return answer.kind === "refused" ? answer : { ...answer, open: older(answer.open) };
-        }),
-      close: () => transport.close(),
-    },
-  };
-}
-
-/** Starts the nodes in a drawn order, some at once and some far apart. `older` is the index of an older node, or -1. */
-function formsOneCluster(prng: Prng, lists: readonly (readonly number[])[], older = -1) {
-  let starting = -1;
+/** Starts the nodes in a drawn order, some at once and some far apart. */
+function formsOneCluster(prng: Prng, lists: readonly (readonly number[])[]) {
   const cluster = new SimCluster(`forming ${prng.u32()}`, {
     nodes: lists.length,
     ...(prng.chance(0.3) && { key: KEY }),
-    wrapPeers: (ports) => (starting === older ? withoutClaims(ports) : ports),
   });
   cluster.world.network.disturb({ delayMs: prng.pick([0, 20]), jitterMs: prng.pick([0, 5, 60]) });
   for (const [node, seeds] of lists.entries()) setSeeds(cluster, node, seeds);
-  for (starting of shuffled(prng, cluster.present)) {
+  for (const starting of shuffled(prng, cluster.present)) {
     cluster.start(starting);
     cluster.world.run(prng.pick([0, 0, 0, 10, 200, 1500]));
   }
@@ -90,17 +50,14 @@ export function oneListOfSeeds(seed: number) {
   formsOneCluster(
     prng,
     nodes.map(() => seeds),
-    prng.pick([-1, ...nodes]),
   );
 }
 
-/** An older node may be among them, if it is not its own first seed. */
 export function eachNodeFirst(seed: number) {
   const prng = new Prng(`each first ${seed}`);
   const nodes = indexes(prng.between(3, 5));
-  const older = prng.pick([-1, 1]);
-  const lists = nodes.map((node) => first(node === older ? 0 : node, shuffled(prng, nodes)));
-  formsOneCluster(prng, lists, older);
+  const lists = nodes.map((node) => first(node, shuffled(prng, nodes)));
+  formsOneCluster(prng, lists);
 }
 
 /** The lists have only node 0 in common. That one is its own first seed, or names one that is. */

@@ -3,7 +3,6 @@ import {
   type Message,
   answers,
   between,
-  flag,
   list,
   message,
   struct,
@@ -19,8 +18,9 @@ import { FANOUT, LEAF_COUNT } from "./bucket-table.ts";
 const HASHES_MAX = 1 << 24;
 const hashes = list(u32, HASHES_MAX);
 
-/** The topic `buckets`. `isAsking` is never set. */
-export const BUCKET_NEWS = message(struct({ isAsking: flag, entries }));
+const NEWS_FORMAT = 0;
+/** The topic `buckets`. */
+export const BUCKET_NEWS = message(entries, NEWS_FORMAT);
 
 /** The topic `table`. */
 export const TABLE_QUESTION = message(

@@ -68,7 +68,7 @@ export class BucketExchange implements Mechanism {
 
   /** The body of the reply. Throws `DecodeError`, `bad-property`. */
   async answer(body: Uint8Array): Promise<Uint8Array> {
-    await this.node.buckets.merge(BUCKET_NEWS.decode(body).entries);
+    await this.node.buckets.merge(BUCKET_NEWS.decode(body));
     return BUCKET_ENTRIES.encode([]);
   }
 
@@ -181,7 +181,7 @@ export class BucketExchange implements Mechanism {
     entries: readonly BucketEntry[],
     timeoutMs: number,
   ): Promise<Uint8Array> {
-    const body = BUCKET_NEWS.encode({ isAsking: false, entries });
+    const body = BUCKET_NEWS.encode(entries);
     return ask(this.node.cluster.relay, other, { topic: "buckets", body }, timeoutMs, "client");
   }
 

@@ -3,7 +3,7 @@
  * nodes run those of one key. The first Redis write therefore makes its bucket strong, unless someone has chosen its
  * kind (`buckets/kind-choice.ts`).
  *
- * Invariant: once all members know this rule, a cluster stores no Redis write in an ordinary bucket of no chosen kind.
+ * Invariant: a cluster stores no Redis write in an ordinary bucket of no chosen kind.
  *
  * A bucket that is *occupied* by keys or tombstones cannot become strong. A single node goes on serving it, because no
  * other node can take over a key. A cluster refuses its Redis writes.
@@ -53,13 +53,8 @@ export class AutomaticKind {
 
   /** Whether a Redis write may go to the bucket with the kind that it has now. */
   isDecided(name: string): boolean {
-    if (!this.#isUnchosen(name) || this.isPending) return true;
+    if (!this.#isUnchosen(name)) return true;
     return this.#node.view.others.length === 0 && this.#isKnownOccupied(name);
-  }
-
-  /** A member of 0.11.0 would go on writing to the ordinary bucket, and its commands would not wait for a change. */
-  get isPending(): boolean {
-    return this.#node.cluster.versions.oneWithout("strongDatabases") !== undefined;
   }
 
   /** Nodes that cannot have strong buckets were configured so by choice. */

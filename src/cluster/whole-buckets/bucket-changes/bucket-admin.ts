@@ -244,8 +244,6 @@ export class BucketAdmin {
     wanted: BucketProperties,
   ): Promise<void> {
     this.node.buckets.expectRoom(name, { ...wanted, kindChosen: isKindChosen(properties) });
-    if (wanted.strong && wanted.readOnly)
-      this.node.cluster.versions.expectAll("strongDatabases", "make a strong bucket read-only");
     await this.expectLinkable(name, before, wanted, mode === "put" ? properties : wanted);
     if (wanted.expiryEvents === true && wanted.cache !== null)
       throw new HutchError(

@@ -6,13 +6,7 @@
  *
  *   request    u8 2 | number, a string | scope | count
  *   answer     u8 2 | if the cursor is known: the last key scanned | if read ahead: names, the next number
- *
- * A node of 0.11.0 asks in the first format while it remembers a dead member of 0.8.0 or earlier:
- *
- *   request    u8 1 | number, a string
- *   answer     u8 1 | the last key scanned; empty if the cursor is unknown
  */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import {
   type Field,
   between,
@@ -49,10 +43,6 @@ const NUMBER = /^[1-9]\d{0,15}$/;
 const KEY_BYTES_MAX = 1024;
 const ANSWER_TIMEOUT_MS = 2000;
 const OPTIONAL_ANSWER_TIMEOUT_MS = 250;
-
-const KEY_FORMAT = 1;
-export const CURSOR_QUESTION = message(text(16), KEY_FORMAT);
-export const CURSOR_ANSWER = message(bytesUpTo(KEY_BYTES_MAX), KEY_FORMAT);
 
 const PAGE_FORMAT = 2;
 const NAME = struct<Name>({ key: byteTextUpTo(KEY_BYTES_MAX), type: text(16), hasSiblings: flag });
@@ -116,8 +106,6 @@ export class SharedCursors implements ScanCursors {
   }
 
   #answer(body: Uint8Array): Uint8Array {
-    if (body[0] === KEY_FORMAT)
-      return CURSOR_ANSWER.encode(this.#own.keyOf(CURSOR_QUESTION.decode(body)) ?? EMPTY_BYTES);
     const { cursor, ...request } = PAGE_QUESTION.decode(body);
     return PAGE_ANSWER.encode(this.#own.resume(cursor, request));
   }

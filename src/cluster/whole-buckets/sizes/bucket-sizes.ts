@@ -8,17 +8,20 @@
  *
  * A node may report an old count, so each size has an age: that of the oldest count in it.
  */
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { BucketSize } from "../../../administration/reports.ts";
 import type { Caches } from "../../keys/cache/caches.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
+import { has } from "../../peers/capabilities.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import { COUNT_WAIT_MS, LocalSizes, SIZE_AGE_MS } from "./local-sizes.ts";
 import {
   SIZED_BUCKETS_MAX,
   SIZES_ANSWER,
+  SIZES_PADDING,
   SIZES_QUESTION,
   type Amounts,
   type Share,
@@ -152,7 +155,8 @@ export class BucketSizes implements Mechanism {
     if (!view.isServing(node)) return undefined;
     if (node === id) return this.#local.sharesOf(names);
     if (!canReach(this.#node, node)) return undefined;
-    const body = SIZES_QUESTION.encode({ names, wantsAges: true });
+    const isPadded = !has(cluster.versions.of(node) ?? 0, "unpaddedMessages");
+    const body = SIZES_QUESTION.encode({ names, padding: isPadded ? SIZES_PADDING : EMPTY_BYTES });
     return hear(
       cluster.relay,
       node,

@@ -2,9 +2,9 @@
 import {
   type Message,
   type ValueOf,
-  flag,
   list,
   message,
+  rest,
   struct,
   text,
   varint,
@@ -38,8 +38,9 @@ export function failedNames(names: readonly string[], shares: readonly Share[]):
   return new Set(shares.flatMap(({ bucket, keys }) => (bucket === "" ? (names[keys] ?? []) : [])));
 }
 
-/** `wantsAges` is always set. */
-const question = struct({ names: list(bucket, SIZED_BUCKETS_MAX), wantsAges: flag });
+/** A node without `unpaddedMessages` sends and expects this after the names. */
+export const SIZES_PADDING: Uint8Array = Uint8Array.of(1);
+const question = struct({ names: list(bucket, SIZED_BUCKETS_MAX), padding: rest });
 export const SIZES_QUESTION: Message<ValueOf<typeof question>> = message(question);
 /** A bucket that the node has not counted yet is left out. */
 export const SIZES_ANSWER: Message<readonly Share[]> = message(list(share, SIZED_BUCKETS_MAX));
