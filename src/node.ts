@@ -381,8 +381,9 @@ const WORKERS_WAIT_MS = 2000;
  */
 async function closeNode(
   { ports, directory, store, alive }: NodeParts,
-  { data }: LocalNode,
+  { data, cluster }: LocalNode,
 ): Promise<void> {
+  const claims = cluster.claims.close();
   await data.state.close();
   alive.check();
   const isClean =
@@ -390,7 +391,7 @@ async function closeNode(
   // Workers that are in the middle of a compaction end with the process.
   await Promise.race([ports.workers.close(), ports.clock.sleep(WORKERS_WAIT_MS)]);
   await alive.stop(isClean);
-  if (isClean) directory.closeClean();
+  if (isClean) directory.closeClean(claims);
   else directory.release();
   if (store.failure !== undefined) throw store.failure;
 }

@@ -23,6 +23,7 @@ import type { Clock } from "../ports/clock.ts";
 import { type Disk, type DiskLock, LockedError } from "../ports/disk.ts";
 import type { Random } from "../ports/random.ts";
 import { checkedLine, lineIn } from "./checked-line.ts";
+import { readClaimsFile, writeClaimsFile } from "./claims-file.ts";
 import { CURRENT_FILE, IDENTITY_FILE, LOCK_FILE, parseFileName } from "./file-names.ts";
 import { replaceFile } from "./file-writer.ts";
 import { isPassing } from "./failure.ts";
@@ -228,9 +229,24 @@ export class DataDirectory {
     this.identity = changed;
   }
 
-  /** Call this last, after everything is durable. If the write fails, the next start assumes a crash. */
-  closeClean(): void {
+  /** What the previous generation has saved at its clean stop, if these are the very files that it left. */
+  savedClaims(): Uint8Array | undefined {
+    return this.wasClean ? readClaimsFile(this.disk, this.previousGeneration) : undefined;
+  }
+
+  /** On a full disk, the next start goes without them. */
+  #saveClaims(claims: Uint8Array): void {
     try {
+      writeClaimsFile(this.disk, this.identity.generation, claims);
+    } catch (error) {
+      if (!isPassing(error)) throw error;
+    }
+  }
+
+  /** Call this last, after everything is durable. If the write fails, the next start assumes a crash. */
+  closeClean(claims?: Uint8Array): void {
+    try {
+      if (claims !== undefined) this.#saveClaims(claims);
       this.writeIfPossible({ isClean: true });
     } finally {
       this.release();

@@ -3,6 +3,7 @@
  *
  *   LOCK IDENTITY CURRENT ALIVE    one each
  *   SPARE                          space for a start on a full disk (spare-room.ts)
+ *   CLAIMS                         what a clean stop has left for the next start (claims-file.ts)
  *   SCRUB                          how far the scrub has read the values in blobs (scrub/scrub-mark.ts)
  *   000000000042.wal               write-ahead log segment 42
  *   000000000043.sst               SSTable 43
@@ -20,6 +21,8 @@ export const CURRENT_FILE = "CURRENT";
 export const ALIVE_FILE = "ALIVE";
 export const SPARE_FILE = "SPARE";
 export const SCRUB_FILE = "SCRUB";
+/** What a clean stop has left for the next start (`claims-file.ts`). */
+export const CLAIMS_FILE = "CLAIMS";
 export const SNAPSHOTS_DIRECTORY = "snapshots";
 /** The summary file in each snapshot. */
 export const SNAPSHOT_FILE = "SNAPSHOT";

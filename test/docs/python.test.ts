@@ -65,3 +65,38 @@ testUnless(lacking("python3-requests"))(
     });
   },
 );
+
+testUnless(lacking("python3-requests"))(
+  "docs/python.md marks a write as a first attempt, until an attempt may have been applied",
+  async () => {
+    const marks: (string | null)[] = [];
+    const problem = (status: number, retry: string) =>
+      Response.json({ retry }, { status, headers: { "Content-Type": "application/problem+json" } });
+    const responses = [
+      // The increment of the page's first line, and that of its second.
+      ...[problem(503, "safe"), problem(504, "safe-with-idempotency-key"), Response.json(1)],
+      Response.json(1),
+    ];
+    await using node = Bun.serve({
+      port: 0,
+      hostname: "127.0.0.1",
+      fetch: ({ headers }) => (marks.push(headers.get("X-Attempt")), responses.shift()),
+    });
+    const run = async (first: string) => {
+      const program = blocksOf(pageText("docs/python.md"))
+        .find(({ language }) => language === "python")
+        .lines.join("\n")
+        .replace("http://127.0.0.1:7001", first)
+        .replaceAll(/http:\/\/127\.0\.0\.1:700[23]\b/g, node.url.origin);
+      const env = { ...process.env, no_proxy: "127.0.0.1" };
+      const command = [required("python3-requests"), "-c", program];
+      expect(await Bun.spawn(command, { env }).exited).toBe(0);
+      return marks.splice(0);
+    };
+    expect(await run(`http://127.0.0.1:${freePort()}`)).toEqual(["first", "first", null, "first"]);
+
+    using proxy = losingProxy(node.url.origin);
+    responses.push(...[1, 1, 1, 1].map((count) => Response.json(count)));
+    expect(await run(proxy.url)).toEqual(["first", null, "first", null]);
+  },
+);

@@ -6,8 +6,11 @@ import { crc32 } from "../../src/kernels/kernels.ts";
 import { readScrubMark } from "../../src/storage/scrub/scrub-mark.ts";
 import { lastAliveMs } from "../../src/storage/alive-mark.ts";
 import { readIdentity } from "../../src/storage/data-directory.ts";
+import { SAVED_CLAIMS } from "../../src/cluster/local/replica/saved-claims.ts";
+import { readClaimsFile } from "../../src/storage/claims-file.ts";
 import {
   ALIVE_FILE,
+  CLAIMS_FILE,
   CURRENT_FILE,
   fileName,
   IDENTITY_FILE,
@@ -37,6 +40,10 @@ import { BLOB_ENTRY } from "../../src/storage/iterators/entry-iterator.ts";
 import { decodeBatch, encodeBatch, WriteBatch } from "../../src/storage/write-batch.ts";
 import { type Decoder, decoder, encoded, isBeginning, REFUSED } from "./decoder.ts";
 import { diskWith, OWNER, setU32 } from "./disks.ts";
+
+const claimants = fc.array(fc.record({ node: fc.constant("0123456789abcdef"), leftMs: fc.nat() }), {
+  maxLength: 2,
+});
 
 const bytes = fc.uint8Array({ maxLength: 24 });
 const key = fc.uint8Array({ minLength: 1, maxLength: 16 });
@@ -359,6 +366,32 @@ const smallFiles: readonly Decoder[] = [
     refusals: ["data-refused"],
     sealed: "whole",
     reseal: (damaged) => sealedLine(Buffer.from(damaged).toString("utf8").split("\n")[0]!),
+  }),
+  decoder({
+    name: "CLAIMS",
+    covers: ["storage/claims-file.ts readClaimsFile"],
+    valid: fc.uint8Array({ maxLength: 20 }).map((content) => sealedLine(`7 ${content.toBase64()}`)),
+    decode: (input) => readClaimsFile(diskWith({ [CLAIMS_FILE]: input }), 7),
+    refusals: [],
+    sealed: (origin, value) =>
+      value === undefined ||
+      Bun.deepEquals(value, readClaimsFile(diskWith({ [CLAIMS_FILE]: origin }), 7)),
+    reseal: (damaged) => sealedLine(Buffer.from(damaged).toString("utf8").split("\n")[0]!),
+  }),
+  decoder({
+    name: "saved claims",
+    covers: ["cluster/local/replica/saved-claims.ts SAVED_CLAIMS"],
+    valid: fc
+      .record({
+        presumptions: fc.record({ allLeftMs: fc.nat(), evicted: claimants }),
+        rows: fc.array(fc.record({ entryKey: fc.uint8Array({ maxLength: 19 }), claimants }), {
+          maxLength: 3,
+        }),
+      })
+      .map(SAVED_CLAIMS.encode),
+    decode: SAVED_CLAIMS.decode,
+    encode: SAVED_CLAIMS.encode,
+    refusals: ["decode"],
   }),
   decoder({
     name: "SCRUB",

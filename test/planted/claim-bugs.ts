@@ -3,6 +3,8 @@ import type { PlantedBug } from "./bugs.ts";
 import { bugsFoundBy } from "./one-edit.ts";
 
 const foundIn = (scenario: string) => bugsFoundBy(`claims: ${scenario}`, "cluster/");
+const foundInStorage = (scenario: string) => bugsFoundBy(`claims: ${scenario}`, "storage/");
+const MISSED = "local/replica/missed-claims";
 const CLAIMS = "local/replica/claims";
 const LOOKUP = "keys/replicated/attempt-lookup";
 const RECALL = "keys/replicated/recall-attempt";
@@ -25,6 +27,71 @@ export const CLAIM_BUGS: readonly PlantedBug[] = [
     "peer-handler",
     "presumed.length > 0 ?",
     "false ?",
+  ),
+  foundIn("after a clean restart, the next stop holds up no increment")(
+    "clean-stop-saves-no-claims",
+    "A node presumes all claims after a clean stop too.",
+    KNOWN,
+    "ports.directory.savedClaims()",
+    "undefined",
+  ),
+  foundIn("an increment counts once although the only replica with its claim stops cleanly, twice")(
+    "saved-claims-dropped",
+    "A start ends the presumption, but takes none of the saved claims.",
+    CLAIMS,
+    "of saved.rows)",
+    "of saved.rows.slice(0, 0))",
+  ),
+  foundIn("a clean stop keeps the presumption of a crash")(
+    "clean-stop-ends-presumption",
+    "A clean restart makes up for the crash before it.",
+    MISSED,
+    "leftOf(this.#everyNodeUntilMs)",
+    "0",
+  ),
+  foundIn("a clean stop keeps the presumption of an eviction")(
+    "clean-stop-forgets-eviction",
+    "A clean restart drops the trace of an evicted claim.",
+    MISSED,
+    "of evicted)",
+    "of evicted.slice(0, 0))",
+  ),
+  foundInStorage(
+    "saved claims are void after a generation that crashes, or stops without saving as 0.12.0 does",
+  )(
+    "saved-claims-of-any-generation",
+    "A start takes the claims that an earlier generation than the last has saved.",
+    "claims-file",
+    "writer !== String(generation)",
+    "generation < 0 || !writer",
+  ),
+  foundInStorage("saved claims are void in a copy")(
+    "saved-claims-in-a-copy",
+    "A copy of a directory takes its saved claims.",
+    "data-directory",
+    "return this.wasClean ? readClaimsFile",
+    "return true ? readClaimsFile",
+  ),
+  foundIn("saved claims are void after a rollback in place")(
+    "saved-claims-after-rollback",
+    "A node relies on its saved claims, although others report a later generation.",
+    "membership/syncing",
+    "this.node.cluster.claims.missed.noteAll();",
+    "void 0;",
+  ),
+  foundIn("saved claims count only when the other nodes have ruled out a rollback")(
+    "saved-claims-unconfirmed",
+    "A node relies on its saved claims before another has responded.",
+    MISSED,
+    "this.#unconfirmedUntilMs = nowMs + IDEMPOTENCY_WINDOW_MS;",
+    "",
+  ),
+  foundIn("a node hears no claim that it cannot save")(
+    "claim-heard-after-saving",
+    "A stopping node confirms a claim that the next start lacks.",
+    CLAIMS,
+    "this.#isClosed = true;",
+    "",
   ),
   foundIn("an increment counts once although its claims are evicted")(
     "eviction-forgets-claims",

@@ -180,6 +180,7 @@ export class Syncing {
   private leave(lastGeneration: number): void {
     this.session = undefined;
     this.knownGeneration = Math.max(this.knownGeneration, lastGeneration);
+    this.node.cluster.claims.missed.confirmSaved();
     this.node.logger.info("serving");
     this.node.data.state.caughtUp(() => this.gossip.setSelf({ phase: "serving" }));
   }
@@ -305,6 +306,8 @@ export class Syncing {
     session: SyncSession,
   ): boolean {
     session.lastGeneration = Math.max(session.lastGeneration, lastGeneration);
+    // The claims that a lost generation has heard are gone, whatever an earlier one has saved.
+    if (lastGeneration > this.knownGeneration) this.node.cluster.claims.missed.noteAll();
     if (lastGeneration > this.knownGeneration && this.node.data.state.phase !== "rebuilding")
       this.rolledBack(node, lastGeneration);
     if (isIncomplete) session.incomplete.add(node);

@@ -104,7 +104,7 @@ export const WRITE_HEADERS = z.object({
     ),
   "x-attempt": optionalText(
     "`first` says that the `Idempotency-Key` is new and has never been sent, which saves a PUT a round trip between " +
-      "the nodes. It also keeps a PATCH or a conditional write from waiting for a silent replica after a restart. " +
+      "the nodes. It also keeps a PATCH or a conditional write from waiting for a silent replica after a crash. " +
       "A retry must omit it, unless no earlier attempt can have been applied. Any other value has no effect.",
   ),
   prefer: optionalText(

@@ -128,6 +128,8 @@ export class TestDirectory implements NodeDirectory {
     };
   }
 
+  savedClaims(): undefined {}
+
   renewIncarnation(): void {
     this.identity = { ...this.identity, incarnation: this.identity.incarnation + 1 };
   }

@@ -129,14 +129,50 @@ function forgotten([a, b, c]: ScriptedNode[], forget: () => void): void {
   same(countAt(c), "1");
 }
 
-/** `ScriptedNode.restart` would wait until a node that is cut off sees it too. */
-function restartBeside(node: ScriptedNode, other: ScriptedNode): void {
-  const { cluster, index, id } = node;
-  cluster.sim.crash(index);
-  cluster.until("it is down", () => !other.local.view.isUp(id));
-  cluster.sim.restart(index);
-  cluster.until("it starts", () => node.isRunning);
+const kill = ({ cluster, index }: ScriptedNode): void => cluster.sim.crash(index);
+const stop = (node: ScriptedNode): void => node.stop();
+const machineOf = ({ cluster, index }: ScriptedNode) => cluster.sim.machines[index];
+
+function start(node: ScriptedNode): void {
+  node.cluster.sim.restart(node.index);
+  node.cluster.until("it starts", () => node.isRunning);
   node.attach();
+}
+
+/** Only the second replica hears the claims of the first. */
+function withOneWitness(): ScriptedNode[] {
+  const [a, b, c] = formed();
+  a.cluster.intercept = ({ from, to, request }) =>
+    from === a && to === c && request.kind === "claim" ? "full" : undefined;
+  return [a, b, c];
+}
+
+/** Restarts the node, and returns what puts its disk back to that stop, in place. */
+function rollbackOf(node: ScriptedNode): () => void {
+  node.stop();
+  const image = machineOf(node).disk.image.copy();
+  node.cluster.pass(2000);
+  node.cluster.up(node);
+  node.cluster.pass(2000);
+  return () => {
+    node.stop();
+    machineOf(node).replaceDisk(image);
+  };
+}
+
+/** The second replica starts and catches up, and still presumes a claim of the first. */
+function expectPresumed([a, b, c]: ScriptedNode[]): void {
+  a.cluster.up(b);
+  a.cluster.down(a);
+  same([retry(b), retry(c)], [UNKNOWN, UNKNOWN]);
+}
+
+/** `ScriptedNode.restart` would wait until a node that is cut off sees it too. */
+function restartBeside(node: ScriptedNode, other: ScriptedNode, end = kill): void {
+  const { cluster, id } = node;
+  end(node);
+  cluster.until("it is down", () => !other.local.view.isUp(id));
+  start(node);
   const serves = (): boolean => [node, other].every(({ local }) => local.view.isServing(id));
   cluster.until("it serves", serves, MINUTE_MS);
 }
@@ -176,6 +212,80 @@ export const CLAIM_SCENES: Record<string, () => void> = {
         a.cluster.pass(MINUTE_MS);
       });
     }
+  },
+  "after a clean restart, the next stop holds up no increment"() {
+    const [a, b, c] = formed();
+    const { cluster } = a;
+    c.restart();
+    ok(cluster.sim.json(b.index, "/v1/cluster/can-stop").canStop);
+    b.stop();
+    for (const node of [a, c]) node.patch("k", ONE_MORE, { idempotencyKey: node.name });
+    same(a.values("k"), ["2"]);
+  },
+  "an increment counts once although the only replica with its claim stops cleanly, twice"() {
+    const [a, b, c] = withOneWitness();
+    forgotten([a, b, c], () => {
+      for (const _ of [1, 2]) restartBeside(b, c, stop);
+      c.patch("beside", ONE_MORE, ONCE);
+    });
+  },
+  "a clean stop keeps the presumption of a crash"() {
+    const [a, b, c] = withOneWitness();
+    forgotten([a, b, c], () => {
+      restartBeside(b, c);
+      restartBeside(b, c, stop);
+    });
+  },
+  "a clean stop keeps the presumption of an eviction"() {
+    const [a, b, c] = withOneWitness();
+    forgotten([a, b, c], () => {
+      for (let at = 0; at < CLAIMED_WRITES_MAX; at++) b.local.cluster.claims.begin(utf8(`${at}`));
+      restartBeside(b, c, stop);
+    });
+  },
+  "saved claims are void after a generation that crashes, or stops without saving as 0.12.0 does"() {
+    const stopWithoutSaving = (node: ScriptedNode): void => {
+      node.local.cluster.claims.close = () => undefined;
+      node.stop();
+    };
+    for (const end of [kill, stopWithoutSaving]) {
+      const [a, b, c] = withOneWitness();
+      b.restart();
+      forgotten([a, b, c], () => restartBeside(b, c, end));
+    }
+  },
+  "saved claims are void in a copy"() {
+    const [a, b, c] = formed();
+    b.stop();
+    const image = Object.assign(machineOf(b).disk.image.copy(), { identity: "elsewhere" });
+    machineOf(b).replaceDisk(image);
+    expectPresumed([a, b, c]);
+  },
+  "saved claims are void after a rollback in place"() {
+    const [a, b, c] = formed();
+    rollbackOf(b)();
+    expectPresumed([a, b, c]);
+  },
+  "saved claims count only when the other nodes have ruled out a rollback"() {
+    const [a, b, c] = withOneWitness();
+    const { cluster } = a;
+    const rollBack = rollbackOf(b);
+    strikeAsItSends(a, "cut");
+    const { intercept } = cluster;
+    cluster.intercept = (sent) => (sent.request.kind === "hints-held" ? "lost" : intercept(sent));
+    rollBack();
+    start(b);
+    cluster.until("it is back", () => c.local.view.isUp(b.id));
+    same(retry(c), UNKNOWN);
+  },
+  "a node hears no claim that it cannot save"() {
+    const [a, b] = formed();
+    const { claims } = b.local.cluster;
+    b.stop();
+    same(
+      codeOf(() => claims.hear(utf8("late"), a.id)),
+      "shutting-down",
+    );
   },
   "an increment counts once although its claims are evicted"() {
     const [a, b, c] = formed();
@@ -222,7 +332,7 @@ export const CLAIM_SCENES: Record<string, () => void> = {
     const { cluster } = a;
     cluster.down(a);
     same(retry(b), "accepted");
-    c.restart();
+    restartBeside(c, b);
     const startMs = cluster.nowMs;
     const outcomeAt = (node: ScriptedNode, idempotencyKey: string, isFirstAttempt = false) =>
       codeOf(() => node.patch("k", ONE_MORE, { idempotencyKey, isFirstAttempt }));
@@ -236,7 +346,7 @@ export const CLAIM_SCENES: Record<string, () => void> = {
     cluster.pass(MINUTE_MS);
     same([outcomeAt(d, "held"), b.values("k")], ["accepted", ["7"]]);
     cluster.down(b);
-    c.restart();
+    restartBeside(c, d);
     same(outcomeAt(d, "through fallback nodes", true), "accepted");
   },
   "a retry asks a claimant that stands aside"() {

@@ -137,7 +137,7 @@ function presumedSilent(name: string): HutchError {
   return new HutchError(
     "write-indeterminate",
     `Cannot tell whether the write is applied: node "${name}" does not respond, and the others may have forgotten ` +
-      "its attempt, as after a restart; retry with the same Idempotency-Key when that node is back, " +
+      "its attempt, as after a crash; retry with the same Idempotency-Key when that node is back, " +
       'and send "X-Attempt: first" with the first request of each new Idempotency-Key',
   );
 }

@@ -61,7 +61,7 @@ export class KnownCluster {
     this.steadiness = new Steadiness(clock);
     this.claims = new Claims(clock);
     events.paused.on((gapMs) => this.claims.notePause(gapMs));
-    if (ports.directory.previousGeneration > 0) this.claims.missed.noteAll();
+    if (ports.directory.previousGeneration > 0) this.claims.restore(ports.directory.savedClaims());
     this.claims.missed.noteAbsences(views.view.state.absences);
     events.layoutsLearned.on(({ absences }) => this.claims.missed.noteAbsences(absences));
   }

@@ -68,6 +68,8 @@ export interface NodeDirectory {
   readonly wasClean: boolean;
   /** The generation of the previous start, according to this disk. */
   readonly previousGeneration: number;
+  /** What the previous generation has saved at its clean stop (`replica/saved-claims.ts`); never that of a copy. */
+  savedClaims(): Uint8Array | undefined;
   /** Takes a new incarnation, which is on disk when this returns. Throws if the disk refuses it. */
   renewIncarnation(): void;
   /** Makes each later start treat the directory as a copy. Throws if the disk refuses that now. */

@@ -16,15 +16,18 @@
  * - A refused connection is no response. The log of the dead node may have the write.
  * - A node forgets a claim when it has the entry on disk, or ten minutes after that claimant's last claim. A refused
  *   write leaves its claim, so the table is bounded. `missed-claims.ts` stands in for claims that are lost earlier.
+ * - A clean stop saves the table for the next start (`saved-claims.ts`).
  * - After a pause of nine minutes, a node refuses such writes from its clients for five seconds. A request may have
  *   waited in its socket until the entry of its retry expired.
  */
 import { hex } from "../../../base/bytes.ts";
-import { HutchError } from "../../../base/errors.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
+import { HutchError, attempt } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "./idempotency.ts";
 import { MissedClaims } from "./missed-claims.ts";
+import { SAVED_CLAIMS } from "./saved-claims.ts";
 
 /** A further write evicts the oldest rows. Only writes that are in flight, refused or cut short have one. */
 export const CLAIMED_WRITES_MAX = 32_768;
@@ -84,6 +87,7 @@ export class Claims {
   readonly #rows = new Map<string, Row>();
   #sweptMs: number;
   #awakeFromMs = -Infinity;
+  #isClosed = false;
 
   constructor(clock: Clock) {
     this.missed = new MissedClaims(clock);
@@ -103,6 +107,8 @@ export class Claims {
 
   /** Notes the claim of another node, and cancels the local attempts. Returns the other claimants. */
   hear(entryKey: Uint8Array, from: NodeId): readonly NodeId[] {
+    if (this.#isClosed)
+      throw new HutchError("shutting-down", "Cannot note the claim: this node is stopping");
     const nowMs = this.#clock.monoMs();
     const row = this.#renew(entryKey, nowMs);
     row.epoch++;
@@ -124,6 +130,32 @@ export class Claims {
         // The write of the entry reports the failure.
         () => undefined,
       );
+  }
+
+  /** Ends hearing claims, and returns them with the presumptions, for `restore`. */
+  close(): Uint8Array {
+    this.#isClosed = true;
+    const nowMs = this.#clock.monoMs();
+    const rows = [...this.#rows].flatMap(([name, row]) => {
+      const claimants = row.claimants
+        .map(({ node, untilMs }) => ({ node, leftMs: untilMs - nowMs }))
+        .filter(({ leftMs }) => leftMs > 0);
+      return claimants.length === 0 ? [] : [{ entryKey: Uint8Array.fromHex(name), claimants }];
+    });
+    return SAVED_CLAIMS.encode({ presumptions: this.missed.saved(), rows });
+  }
+
+  /** Call this at each start but the first. Without a readable result of `close`, all claims are presumed. */
+  restore(closed: Uint8Array | undefined): void {
+    const saved = closed && attempt(DecodeError, () => SAVED_CLAIMS.decode(closed));
+    if (saved === undefined) return this.missed.noteAll();
+    this.missed.restore(saved.presumptions);
+    const nowMs = this.#clock.monoMs();
+    for (const { entryKey, claimants } of saved.rows) {
+      const row = this.#renew(entryKey, nowMs);
+      for (const { node, leftMs } of claimants)
+        row.claimants.push({ node, untilMs: nowMs + leftMs });
+    }
   }
 
   notePause(gapMs: number): void {

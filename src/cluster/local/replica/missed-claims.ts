@@ -1,8 +1,9 @@
 /**
- * The nodes whose claims may be missing from the table of `claims.ts`, which is only in memory. A retry treats them as
- * *presumed* claimants (`replicated/attempt-lookup.ts`).
+ * The nodes whose claims may be missing from the table of `claims.ts`. A retry treats them as *presumed* claimants
+ * (`replicated/attempt-lookup.ts`).
  *
- *   all nodes           after a restart, or after the disk has taken back a write that other replicas may have
+ *   all nodes           after a start without saved claims, or after the disk has taken back a write or a generation;
+ *                       with saved claims, until the other nodes have confirmed that these are the latest
  *   one node            after the eviction of its claim
  *   an absent member    after a layout change has passed over it, because new replicas have not heard its claims
  *
@@ -12,12 +13,15 @@ import type { NodeId } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Absence } from "../../../ring/absences.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "./idempotency.ts";
+import type { SavedPresumptions } from "./saved-claims.ts";
 
 export class MissedClaims {
   readonly #clock: Clock;
   /** All times are monotonic. */
   #allUntilMs = -Infinity;
   #anyUntilMs = -Infinity;
+  /** Presumes all claims too, but `confirmSaved` ends it. */
+  #unconfirmedUntilMs = -Infinity;
   /** The maps have each member at most once. */
   readonly #evictedUntilMs = new Map<NodeId, number>();
   readonly #absent = new Map<NodeId, { readonly version: number; readonly untilMs: number }>();
@@ -28,12 +32,40 @@ export class MissedClaims {
 
   /** True if `includes` holds for no node. */
   get isEmpty(): boolean {
-    return this.#anyUntilMs <= this.#clock.monoMs();
+    return Math.max(this.#anyUntilMs, this.#unconfirmedUntilMs) <= this.#clock.monoMs();
   }
 
   includes(node: NodeId): boolean {
-    const untilMs = Math.max(this.#allUntilMs, this.#evictedUntilMs.get(node) ?? -Infinity);
+    const untilMs = Math.max(this.#everyNodeUntilMs, this.#evictedUntilMs.get(node) ?? -Infinity);
     return untilMs > this.#clock.monoMs();
+  }
+
+  get #everyNodeUntilMs(): number {
+    return Math.max(this.#allUntilMs, this.#unconfirmedUntilMs);
+  }
+
+  /** The absences are left out, because each start presumes them anew. */
+  saved(): SavedPresumptions {
+    const leftOf = (untilMs: number): number => Math.max(0, untilMs - this.#clock.monoMs());
+    return {
+      allLeftMs: leftOf(this.#everyNodeUntilMs),
+      evicted: [...this.#evictedUntilMs].map(([node, untilMs]) => ({
+        node,
+        leftMs: leftOf(untilMs),
+      })),
+    };
+  }
+
+  restore({ allLeftMs, evicted }: SavedPresumptions): void {
+    const nowMs = this.#clock.monoMs();
+    this.#unconfirmedUntilMs = nowMs + IDEMPOTENCY_WINDOW_MS;
+    this.#allUntilMs = this.#anyUntilMs = nowMs + allLeftMs;
+    for (const { node, leftMs } of evicted) this.noteEvicted(node, nowMs + leftMs);
+  }
+
+  /** The other nodes have reported the generations that they know. A later one than the saver's takes `noteAll`. */
+  confirmSaved(): void {
+    this.#unconfirmedUntilMs = -Infinity;
   }
 
   noteAll(): void {
