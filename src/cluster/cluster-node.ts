@@ -31,7 +31,6 @@ import { MechanismList } from "./local/node/mechanism.ts";
 import { NodePeerHandler } from "./peer-handler.ts";
 import type { PeerClient } from "./peers/peer-client.ts";
 import type { PeerReply, PeerRequest, Sender } from "./peers/peer-messages.ts";
-import { isForwardedWrite } from "./peers/forwarded-writes.ts";
 import type { OwnLoad } from "./membership/scale/own-load.ts";
 import { Tombstones } from "./repair/tombstones/tombstones.ts";
 import type { ClusterView } from "./local/view/cluster-view.ts";
@@ -167,8 +166,6 @@ export class ClusterNode {
       request.kind === "merge" && request.ticket !== undefined
         ? this.clients.replicated.early.beforeAnswer(request.ticket, sender.node, waiter)
         : waiter;
-    // A forwarded write is decided under this node's layouts, so its result holds even if its sender is stale by then.
-    const to = isForwardedWrite(request) ? answer : this.ring.fenced(request, sender.node, answer);
-    this.handler.handle(request, sender, budgetMs, to);
+    this.handler.handle(request, sender, budgetMs, this.ring.fenced(request, sender.node, answer));
   }
 }

@@ -30,6 +30,7 @@ import type {
 } from "./peers/peer-messages.ts";
 import { partitionIn } from "../ring/partition.ts";
 import { type Question, type Topics, refusalOf } from "./peers/topics.ts";
+import { isStrongWriteOf16, strongReplyAs16 } from "./peers/writes-of-version-16.ts";
 import type { KeyPlace } from "./local/buckets/bucket-properties.ts";
 import { purposeOfWrite } from "./local/node/disk-reserve.ts";
 
@@ -236,7 +237,9 @@ export class NodePeerHandler {
     if (stopping !== undefined && needsOneCoordinator(request))
       return detour(stopping, waiter, () => this.coordinate(message, sender, budgetMs, waiter));
     if (trace !== undefined) request.trace = trace;
-    const reply = new ForwardedReply(request.value, waiter);
+    const reply = isStrongWriteOf16(message, sender)
+      ? new ForwardedReply(EMPTY_BYTES, strongReplyAs16(waiter))
+      : new ForwardedReply(request.value, waiter);
     this.clients.keys.writes.coordinate(message, budgetMs, reply);
   }
 

@@ -17,6 +17,7 @@ import {
 } from "../../src/cluster/peers/peer-codec-requests.ts";
 import { writeAs16 } from "../../src/cluster/peers/writes-of-version-16.ts";
 import { emptyWrite } from "../../src/quorum/operation.ts";
+import { levelConsistency } from "../../src/quorum/parse-consistency.ts";
 import { errorOfReply, failedReplyOf } from "../../src/cluster/peers/peer-failure.ts";
 import type { PeerReply, PeerRequest } from "../../src/cluster/peers/peer-messages.ts";
 import * as protocol from "../../src/cluster/peers/peer-protocol.ts";
@@ -218,9 +219,16 @@ const messages: readonly Decoder[] = [
     covers: ["cluster/peers/writes-of-version-16.ts"],
     valid: arbitraryRequest
       .filter((request) => request.kind === "coordinate")
-      .map(({ bucket, key, request, forwarder, isLastResort }) => {
-        const plain = { ...emptyWrite("put", request.consistency, 1), value: request.value };
-        const flags = { isLastResort, isForCache: false, mayBeStored: false };
+      .map(({ bucket, key, request, forwarder, savedHlc, isLastResort }) => {
+        const isStrong = forwarder === undefined && savedHlc !== undefined;
+        const consistency = isStrong ? levelConsistency("STRONG", 3, true) : request.consistency;
+        const plain = { ...emptyWrite("put", consistency, 1), value: request.value };
+        const flags = {
+          isLastResort,
+          isForCache: false,
+          mayBeStored: false,
+          ...(isStrong && { savedHlc }),
+        };
         return writeAs16({ kind: "coordinate", bucket, key, request: plain, forwarder, ...flags });
       }),
     decode: (input) => readAll(input, (reader) => decodeRequest(reader.u8(), reader)) ?? REFUSED,

@@ -8,12 +8,10 @@ import { type Payload, tombstone } from "../../src/causality/payload.ts";
 import { type Mark, marked, markOf } from "../../src/causality/timeline.ts";
 import { Terms } from "../../src/cluster/local/replica/terms.ts";
 import * as message from "../../src/cluster/keys/strong/strong-messages.ts";
-import { arbitraryReply, arbitraryRequest } from "../support/models/arbitrary-peer-message.ts";
 import { bytes, nodeId, u32, whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder, encoded } from "./decoder.ts";
 import { storeOf } from "./own-entries-decoders.ts";
 import { ARCHIVED_RETRY } from "../../src/cluster/keys/strong/retry-archive.ts";
-import type { CoordinateMessage } from "../../src/cluster/peers/peer-messages.ts";
 
 const COUNTER = 77;
 const ACTOR = parseActor("00".repeat(12));
@@ -22,14 +20,6 @@ const PAYLOAD = tombstone(1);
 const promised = fc.record({ term: whole, node: nodeId });
 const given = fc.array(fc.record({ group: u32, promised }), { maxLength: 3 });
 const copy = fc.option(bytes, { nil: undefined });
-const write = arbitraryRequest
-  .filter((message) => message.kind === "coordinate")
-  .map((message) => ({
-    ...(message as CoordinateMessage).request,
-    isFirstAttempt: false,
-    isOnlyForSmall: false,
-    isOverQuota: undefined as never,
-  }));
 const retry = fc.record({
   key: fc.uint8Array({ minLength: 8, maxLength: 8 }).map((digest) => digest.toHex()),
   body: u32,
@@ -40,13 +30,6 @@ const question: fc.Arbitrary<message.StrongQuestion> = fc.oneof(
   fc.record({ kind: fc.constant("promise" as const), term: whole, internalKey: bytes }),
   fc.record({ kind: fc.constant("accept" as const), internalKey: bytes, record: bytes }),
   fc.record({ kind: fc.constant("look" as const), internalKey: bytes, knownDigest: bytes }),
-  fc.record({
-    kind: fc.constant("write" as const),
-    isPassedOn: fc.boolean(),
-    bucket: fc.constantFrom("a", "locks"),
-    key: bytes,
-    request: write,
-  }),
   fc.record({
     kind: fc.constant("settle" as const),
     isPassedOn: fc.boolean(),
@@ -101,12 +84,6 @@ export const STRONG_DECODERS: readonly Decoder[] = [
     "KEPT_TERMS",
     message.KEPT_TERMS,
     fc.record({ isSilent: fc.boolean(), promises: given }),
-  ),
-  row(
-    "decided write",
-    "COORDINATED",
-    message.COORDINATED,
-    arbitraryReply.filter((reply) => reply.kind === "coordinated"),
   ),
   decoder({
     name: "archived retry",

@@ -20,9 +20,9 @@ export const ATTEMPTS: readonly PlantedBug[] = [
     foundBy: "first attempts",
     edits: [
       {
-        file: "cluster/keys/replicated/choose-coordinator.ts",
-        find: "this.#write = asRetry(this.#write);",
-        replace: "asRetry(this.#write);",
+        file: "cluster/keys/request/pending-write.ts",
+        find: "{ ...request, isFirstAttempt: false }",
+        replace: "request",
       },
     ],
   },

@@ -124,9 +124,9 @@ export const CLAIM_BUGS: readonly PlantedBug[] = [
   foundIn(FIRST_ATTEMPTS)(
     "refusal-drops-first-mark",
     "An increment that one coordinator has refused counts as a retry at the next.",
-    RECALL,
-    "if (!mayBeMintedTwice(write.request)) return write;",
-    "",
+    "keys/request/pending-write",
+    "request: mayBeMintedTwice(request) ?",
+    "request: true ?",
   ),
   foundIn("an increment counts once after a pause")(
     "silent-claimant-ignored",

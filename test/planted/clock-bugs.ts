@@ -30,7 +30,7 @@ export const CLOCKS: readonly PlantedBug[] = [
     ...bug(
       "suspended-strong-forwarder-repeats",
       "A forwarder repeats a strong write after the replicas have forgotten its first attempt.",
-      ["cluster/keys/strong/routed-write.ts", "isOverdue(clock, write)", "false"],
+      ["cluster/keys/request/write-route.ts", "isTooLateToMint(node.clock, write)", "false"],
       "suspends",
     ),
     scenario: "a strong write counts once if its forwarder sleeps",
@@ -48,11 +48,7 @@ export const CLOCKS: readonly PlantedBug[] = [
     ...bug(
       "suspended-forwarder-repeats",
       "A forwarder that wakes after the deadline of a write offers it to a second coordinator.",
-      [
-        "cluster/keys/replicated/choose-coordinator.ts",
-        "isTooLateToMint(node.clock, this.#write)",
-        "false",
-      ],
+      ["cluster/keys/request/write-route.ts", "isTooLateToMint(node.clock, write)", "false"],
       "suspends",
     ),
     scenario: "no repeat after the deadline, siblings",

@@ -158,7 +158,7 @@ export const LOAD: readonly PlantedBug[] = [
     foundBy: "open breakers",
     edits: [
       {
-        file: "cluster/keys/request/forward-write.ts",
+        file: "cluster/keys/request/write-route.ts",
         find: "request.timeoutMs / 2",
         replace: "request.timeoutMs * 2",
       },

@@ -53,7 +53,7 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "passing-node-not-asked",
     "A node keeps forwarding to one that passes its writes on.",
     ROUTE,
-    "this.#node.peers.onLate?.(minter);",
+    "peers.onLate?.(minter);",
     "void minter;",
   ),
   runBug(
@@ -214,8 +214,8 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "lossy-node-leads",
     "A node that loses packets becomes a rival leader.",
     "keys/strong/leader-route",
-    "if (this.isOwnFault) this.candidates.length = 0;",
-    "",
+    "return !node.cluster.health.isOwnFault(",
+    "return true || !node.cluster.health.isOwnFault(",
   ),
   ruleBug(
     "distance-at-once",

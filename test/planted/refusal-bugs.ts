@@ -4,6 +4,7 @@ import { bugOfTest, bugsFoundBy } from "./one-edit.ts";
 
 const bug = bugsFoundBy("certain refusals", "cluster/");
 const SERVER_TEST = "cluster/peers/peer-server.test.ts";
+const ROUTE_TEST = "cluster/keys/request/write-route.test.ts";
 const SERVER_LINK = "cluster/peers/peer-server-link";
 
 export const REFUSAL_BUGS: readonly PlantedBug[] = [
@@ -11,9 +12,9 @@ export const REFUSAL_BUGS: readonly PlantedBug[] = [
     ...bug(
       "committed-write-fenced",
       "A leader refuses a write that it has committed, because its sender was passed over meanwhile.",
-      "cluster-node",
-      "isForwardedWrite(request) ? answer :",
-      "false ? answer :",
+      "membership/layout/ring-change",
+      '  "claim",\n',
+      '  "claim",\n  "coordinate",\n',
     ),
     scenario: "a forwarder is passed over",
   },
@@ -27,6 +28,12 @@ export const REFUSAL_BUGS: readonly PlantedBug[] = [
     ),
     scenario: "the read after a touch fails",
   },
+  bugOfTest(
+    "doubt-forgotten",
+    "A write that a silent coordinator has stored gets the refusal of the next one.",
+    [ROUTE_TEST, "a refusal is no answer to a write that a silent node may have stored"],
+    ["cluster/keys/request/write-route", "this.#doubt ??= this.#silenceOf(candidate);", ""],
+  ),
   bugOfTest(
     "stored-write-overloaded",
     "A full queue of replies turns the result of a write into `overloaded`.",

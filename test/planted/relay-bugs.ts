@@ -79,9 +79,9 @@ export const RELAY_BUGS: readonly PlantedBug[] = [
   bug(
     "strong-write-knows-no-relay",
     "A strong write does not reach its leader at a broken link.",
-    "keys/strong/routed-write",
-    "cluster.relay.send",
-    "copies.node.peers.send",
+    "keys/request/forward-write",
+    "this.#node.cluster.relay.send",
+    "(isStrongWrite(this.#write.request) ? this.#node.peers : this.#node.cluster.relay).send",
   ),
   bug(
     "promise-knows-no-relay",
@@ -129,8 +129,8 @@ export const RELAY_BUGS: readonly PlantedBug[] = [
     "relayed-leader-not-asked",
     "A leader behind a broken link is not asked for its lease.",
     RELAY,
-    'request.kind === "strong"',
-    "false",
+    "if (isStrong)",
+    "if (false)",
   ),
   bug(
     "relay-hides-broken-link",

@@ -373,8 +373,8 @@ export const STAGES: readonly PlantedBug[] = [
     scenario: "strongWritesShareBatches",
     edits: [
       {
-        file: "cluster/keys/strong/routed-write.ts",
-        find: "    this.#writes.copies.node.work.deadlines.remove(this);\n",
+        file: "cluster/keys/strong/strong-route.ts",
+        find: "    this.node.work.deadlines.remove(this);\n",
         replace: "",
       },
     ],

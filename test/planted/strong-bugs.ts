@@ -148,9 +148,9 @@ export const STRONG: readonly PlantedBug[] = [
     foundBy: "strong scenarios",
     edits: [
       {
-        file: "cluster/keys/strong/leader-route.ts",
-        find: `return this.request === undefined || this.request.idempotencyKey !== "";`,
-        replace: `return this.candidates.length >= 0;`,
+        file: "cluster/keys/strong/strong-route.ts",
+        find: `request.idempotencyKey !== "" && mayReplace`,
+        replace: "mayReplace",
       },
     ],
   },
@@ -158,11 +158,7 @@ export const STRONG: readonly PlantedBug[] = [
     "refusal-beside-a-silent-node",
     "A client hears the refusal of a second node, although the first may still do the write.",
     ["strong/leader-route.test.ts", "is no answer to a write that another node may still do"],
-    [
-      "cluster/keys/strong/leader-route",
-      "else if (this.isInDoubt && this.request !== undefined) throw",
-      "else if (false) throw",
-    ],
+    ["cluster/keys/request/write-route", "(this.#doubt ?? thrown)", "thrown"],
   ),
   bugOfTest(
     "long-answer-forgotten",
@@ -303,7 +299,7 @@ export const STRONG: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/keys/strong/leader-route.ts",
-        find: '"client" || this.isInDoubt',
+        find: '"client" || isInDoubt',
         replace: '"client"',
       },
     ],

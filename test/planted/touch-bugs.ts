@@ -105,8 +105,8 @@ export const TOUCH: readonly PlantedBug[] = [
     "holdsBesideADistantUpdate",
     {
       file: "cluster/keys/replicated/touch-state.ts",
-      find: "if (first === node.id)",
-      replace: "if (true)",
+      find: "first === node.id ? [first]",
+      replace: "true ? [node.id]",
     },
   ),
   slowReadBug(

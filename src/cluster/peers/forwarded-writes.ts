@@ -1,21 +1,15 @@
 /**
- * The requests that carry a client's write to the node that decides it.
+ * `coordinate` carries a client's write to the node that decides it.
  *
- * Invariant (certain refusals): once its handler has run, the reply to such a request is never replaced by a refusal.
+ * Invariant (certain refusals): once its handler has run, the reply to that request is never replaced by a refusal.
  * The sender would offer the write to the next node, or tell its client that nothing was stored.
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
-import type { PeerRequest } from "./peer-messages.ts";
+import type { WriteRequest } from "../../quorum/operation.ts";
 
-/** Frozen: the second byte of a `strong` request (`keys/strong/strong-messages.ts`). */
-export const STRONG_WRITE_CODES = { write: 4, restore: 7 } as const;
-const CODE_AT = 1;
-
-export function isForwardedWrite(request: PeerRequest): boolean {
-  const { kind } = request;
-  if (kind !== "strong") return kind === "coordinate";
-  const code = request.body[CODE_AT];
-  return code === STRONG_WRITE_CODES.write || code === STRONG_WRITE_CODES.restore;
+/** A strong bucket raises every write to its own level before it is forwarded. */
+export function isStrongWrite({ consistency }: WriteRequest): boolean {
+  return consistency.level === "STRONG";
 }
 
 /** The error for any failure that follows a write, and hides its result. */

@@ -3,6 +3,7 @@
  *
  *   flags varint   `FLAGS`
  *   forwarder      node 8 | layout version varint | digest | ticket varint, if it has one
+ *   savedHlc       varint, if it has one
  *   bucket text | key bytes | write (`peer-codec-write.ts`)
  *
  * A new flag takes the next bit, and a line each in `flagsOf` and `decodeCoordinate`. A write that has it is refused on
@@ -33,6 +34,7 @@ export const FLAGS = {
   isLastResort: 1 << 4,
   mayBeStored: 1 << 5,
   isOverQuota: 1 << 6,
+  savedHlc: 1 << 7,
 } as const;
 const FLAGS_MAX = 2 ** Object.keys(FLAGS).length - 1;
 
@@ -42,6 +44,7 @@ export function flagsOf(message: CoordinateMessage): number {
   const { request } = message;
   return (
     (message.forwarder === undefined ? 0 : FLAGS.forwarder) |
+    (message.savedHlc === undefined ? 0 : FLAGS.savedHlc) |
     (message.isForCache ? FLAGS.isForCache : 0) |
     (message.isLastResort ? FLAGS.isLastResort : 0) |
     (message.mayBeStored ? FLAGS.mayBeStored : 0) |
@@ -54,6 +57,7 @@ export function flagsOf(message: CoordinateMessage): number {
 export function encodeCoordinate(writer: ByteWriter, message: CoordinateMessage): void {
   writer.varint(flagsOf(message));
   if (message.forwarder !== undefined) encodeForwarder(writer, message.forwarder);
+  if (message.savedHlc !== undefined) writer.varint(message.savedHlc);
   writeText(writer, message.bucket);
   writer.bytes(message.key);
   encodeWriteRequest(writer, message.request);
@@ -70,6 +74,7 @@ export function decodeCoordinate(reader: ByteReader): CoordinateMessage {
   const flags = reader.varint();
   if (flags > FLAGS_MAX) throw new DecodeError(`Cannot read write: ${flags} has unknown flags`);
   const forwarder = (flags & FLAGS.forwarder) === 0 ? undefined : decodeForwarder(reader);
+  const savedHlc = (flags & FLAGS.savedHlc) === 0 ? undefined : reader.varint();
   const bucket = BUCKET.read(reader);
   const key = reader.view();
   const request = decodeWriteRequest(reader);
@@ -82,6 +87,7 @@ export function decodeCoordinate(reader: ByteReader): CoordinateMessage {
     key,
     request,
     forwarder,
+    savedHlc,
     isForCache: (flags & FLAGS.isForCache) !== 0,
     isLastResort: (flags & FLAGS.isLastResort) !== 0,
     mayBeStored: (flags & FLAGS.mayBeStored) !== 0,

@@ -45,7 +45,7 @@ import {
   setBudget,
   writeRequestFrame,
 } from "./peer-protocol.ts";
-import { translateFramesTo16 } from "./writes-of-version-16.ts";
+import { decodeReplyOf16, translateFramesTo16 } from "./writes-of-version-16.ts";
 
 export const WAITING_COUNT_MAX = 4096;
 export const WAITING_BYTES_MAX = 4 * 1024 * 1024;
@@ -353,7 +353,8 @@ export class PeerLink implements ConnectionEvents, Flushable {
       throw new DecodeError("Cannot take message: it is a response to no pending request");
     const call = this.calls.get(frames.id);
     if (call === undefined || !call.isSent) return;
-    const reply = frames.readReply();
+    const sent = frames.readReply();
+    const reply = call.wanted === "coordinated" ? decodeReplyOf16(sent) : sent;
     if (reply.kind !== call.wanted && reply.kind !== "failed")
       throw new DecodeError(`Cannot take reply: want ${call.wanted}, got ${reply.kind}`);
     this.remove(call);

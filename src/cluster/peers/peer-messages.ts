@@ -111,6 +111,8 @@ export interface CoordinateMessage extends Traced {
   readonly isLastResort: boolean;
   /** A node that was offered the write earlier may have stored it. */
   readonly mayBeStored: boolean;
+  /** As in `PendingWrite`. */
+  readonly savedHlc?: number | undefined;
 }
 
 /** A replica that forwards a write, and offers to count towards its quorums (`replicated/forwarding-replica.ts`). */

@@ -16,7 +16,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { Link, LinkEvents } from "../../ports/transport.ts";
 import type { Compression } from "../../storage/store.ts";
-import { isForwardedWrite, resultLost } from "./forwarded-writes.ts";
+import { resultLost } from "./forwarded-writes.ts";
 import { LinkAge } from "./link-age.ts";
 import { failedReply, failedReplyOf } from "./peer-failure.ts";
 import { BACKED_UP_BYTES, BATCH_BYTES_MAX, type Flushable, type FlushTurn } from "./peer-flush.ts";
@@ -106,7 +106,7 @@ class ServedRequest implements Waiter<PeerReply> {
     deadlineMs: number,
   ) {
     this.kind = request.kind;
-    this.isWrite = isForwardedWrite(request);
+    this.isWrite = request.kind === "coordinate";
     this.id = id;
     this.startMs = startMs;
     this.deadlineMs = deadlineMs;

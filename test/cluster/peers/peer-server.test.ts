@@ -43,10 +43,7 @@ const forwarded = {
   request: emptyWrite("put", levelConsistency("QUORUM", 3, true), 500),
 };
 const strong = (question) => ({ kind: "strong", body: STRONG_QUESTION.encode(question).slice() });
-const WRITES = [
-  { kind: "coordinate", ...forwarded },
-  ...["write", "restore"].map((kind) => strong({ kind, ...forwarded, savedHlc: 1 })),
-];
+const WRITES = [{ kind: "coordinate", ...forwarded }];
 
 /** A peer that is under the test's own hand. */
 class RawPeer {

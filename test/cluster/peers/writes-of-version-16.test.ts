@@ -13,6 +13,7 @@ const FLAGLESS = { isForCache: false, isLastResort: false, mayBeStored: false };
 const PLAIN = { kind: "coordinate", bucket: "b", key: utf8("k"), request: PUT, ...FLAGLESS };
 const FORWARDER = { node: "aa".repeat(8), layoutVersion: 2, digest: utf8(""), ticket: 9 };
 const AT_ONE = { ...PUT, consistency: levelConsistency("ONE", 1, false) };
+const STRONG = { ...PUT, consistency: levelConsistency("STRONG", 3, true) };
 const TRACE = { traceId: "ab".repeat(16), spanId: "cd".repeat(8), state: "" };
 
 /** The bytes are those of the release 0.12.0. */
@@ -36,6 +37,8 @@ const RELEASED = [
     "BAFiAWsyAgMCAgAAAPQDAXYeYXBwbGljYXRpb24veC5odXRjaC1vdmVyLXF1b3RhAAAAAAA=",
   ],
   ["isForCache", { isForCache: true, request: AT_ONE }, "BAFiAWsAAP8BAf8BAAAA9AMBdgAAAAAAAA=="],
+  ["a strong key", { request: STRONG, isLastResort: true }, "DBkBBAEBYgFrAAQDAgICAgD0AwF2AAAAAAAA"],
+  ["savedHlc", { request: STRONG, savedHlc: 77 }, "DBoBBwABYgFrAAQDAgICAgD0AwF2AAAAAAAATQ=="],
 ];
 
 test.each(RELEASED)("a write with %s has the bytes of version 16", (_, fields, bytes) => {

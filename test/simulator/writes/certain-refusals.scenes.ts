@@ -18,7 +18,10 @@ const WRITES = [
   (key) => ["/redis/b", { method: "POST", body: JSON.stringify(["INCR", key]) }],
 ];
 
-/** The leader learns that a node was passed over while it decides the writes which that node has forwarded. */
+/**
+ * The leader learns that a node was passed over while it decides the writes which that node has forwarded. They are all
+ * stored, because the leader gathers their majority. The fence denies the node only a majority of its own.
+ */
 function forwarderIsPassedOver(seed: number): void {
   const cluster = formed(`certain refusals/${seed}`, 5, { strong: true }, FLAGS);
   const idOf = (index) => cluster.clusterOf(index).view.self;
@@ -41,14 +44,17 @@ function forwarderIsPassedOver(seed: number): void {
     await cluster.sleep(at / 4);
     return cluster.send(away, ...WRITES[at % WRITES.length](key));
   });
-  cluster.machines[leader].clock.after(keys.length / 12, () => void merge(known()));
+  let answered = 0;
+  let answeredBefore = 0;
+  for (const answer of sent) void answer.then(() => answered++);
+  void sent[0].then(() => merge(known())).then(() => (answeredBefore = answered));
   const answers = cluster.world.runUntil(Promise.all(sent));
-  const stored = keys.filter((_, at) => answers[at].status < 300);
-  const refused = keys.filter((_, at) => answers[at].status === 503);
-  const read = (key) => cluster.request(near, `/v1/kv/b/${key}`);
-  for (const key of refused) same([key, read(key).status], [key, 404]);
-  for (const key of stored) same([key, read(key).text], [key, "1"]);
-  ok(stored.length > 0 && refused.length > 0, "the leader learns of it amid the writes");
+  ok(answeredBefore > 0 && answeredBefore < keys.length, "the leader learns of it amid the writes");
+  const read = (node, key) => cluster.request(node, `/v1/kv/b/${key}`);
+  for (const [at, key] of keys.entries())
+    same([key, answers[at].status < 300, read(near, key).text], [key, true, "1"]);
+  ok(!isPassedOver(cluster.clusterOf(away).layouts.current), "the node still has its old layout");
+  for (const key of keys.slice(0, 5)) same([key, read(away, key).status], [key, 503]);
 }
 
 /** The node stops serving between the write of a touch and the read that follows it. */

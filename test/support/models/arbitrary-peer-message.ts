@@ -79,6 +79,9 @@ const trace: fc.Arbitrary<TraceContext> = fc.record({
   state: fc.string({ maxLength: 60 }).filter(isTraceState),
 });
 
+/** Version 16 sends a write in a body that begins with 1, and then 4 or 7. */
+const strongBody = bytes.filter(([format, code]) => format !== 1 || (code !== 4 && code !== 7));
+
 export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({
     kind: fc.constant("claim" as const),
@@ -118,6 +121,7 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
       isForCache: fc.boolean(),
       isLastResort: fc.boolean(),
       mayBeStored: fc.boolean(),
+      savedHlc: whole,
       bucket: text.filter((name) => name !== ""),
       key: bytes,
       request: writeRequest,
@@ -185,7 +189,7 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
     body: bytes,
   }),
   fc.record({ kind: fc.constant("changes" as const), body: bytes }),
-  fc.record({ kind: fc.constant("strong" as const), body: bytes }),
+  fc.record({ kind: fc.constant("strong" as const), body: strongBody }),
   fc.record({ kind: fc.constant("load" as const), body: bytes }),
   fc.record({ kind: fc.constant("pass" as const), body: bytes }),
   fc.record({ kind: fc.constant("cursor" as const), body: bytes }),

@@ -14,6 +14,7 @@ import { rewrittenBytesOf } from "../../../quorum/large-rewrite.ts";
 import type { WriteRequest, WriteResult } from "../../../quorum/operation.ts";
 import { kindIsChanging } from "../../local/buckets/bucket-fences.ts";
 import type { Epoch } from "../../local/node/operation-epochs.ts";
+import { isStrongWrite } from "../../peers/forwarded-writes.ts";
 import type { CoordinateMessage } from "../../peers/peer-messages.ts";
 import type { Coordination } from "../../keys/replicated/coordination.ts";
 import { MINT_MARGIN_MS } from "../../keys/request/forward-write.ts";
@@ -65,15 +66,17 @@ export class WriteEntry {
   }
 
   /** Coordinates a write that another node has received and forwarded here. */
-  coordinate(
-    { bucket, key, request, forwarder, isForCache, isLastResort, mayBeStored }: CoordinateMessage,
-    budgetMs: number,
-    waiter: Waiter<CoordinatedWrite>,
-  ): void {
+  coordinate(message: CoordinateMessage, budgetMs: number, waiter: Waiter<CoordinatedWrite>): void {
     const { gate, protocols } = this.#parts;
+    const { bucket, key, request, forwarder, savedHlc, isForCache, isLastResort, mayBeStored } =
+      message;
     const admitted = new AdmittedPeerRequest(gate, waiter);
     try {
-      const write = gate.pending(bucket, key, request, Math.max(0, budgetMs - MINT_MARGIN_MS));
+      const mintMs = isStrongWrite(request) ? budgetMs : Math.max(0, budgetMs - MINT_MARGIN_MS);
+      const write =
+        savedHlc === undefined
+          ? gate.pending(bucket, key, request, mintMs)
+          : { ...gate.pendingRestore(bucket, key, request, mintMs), savedHlc };
       const kind = write.place.bucket.kind.name;
       if (isForCache && kind !== "cache") throw kindIsChanging(bucket);
       const isPlain = !isLastResort && !mayBeStored && forwarder === undefined;

@@ -23,6 +23,7 @@ import {
 import { levelConsistency } from "../../../quorum/parse-consistency.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { CacheReports } from "./cache-reports.ts";
+import { AGAIN_MS, CacheRoute, isOutOfTurn, noAnswer } from "./cache-route.ts";
 import { Caches } from "./caches.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { errorOfReply } from "../../peers/peer-failure.ts";
@@ -31,12 +32,10 @@ import { preconditionFailed } from "../../../quorum/failed-condition.ts";
 import type { KeyAnswer } from "../../local/replica/key-state.ts";
 import { ExactWrites } from "../request/exact-write.ts";
 import { type Heard, explainHeard, hearPeer } from "../request/explain.ts";
-import { ForwardedWrite } from "../request/forward-write.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
   isTooLateToMint,
-  mayBeMintedTwice,
   pendingWrite,
 } from "../request/pending-write.ts";
 import { IMPORT_MS_MAX, importedWrite } from "../request/imported-write.ts";
@@ -44,8 +43,6 @@ import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { Topics } from "../../peers/topics.ts";
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
 
-/** The pause before a retry. */
-const AGAIN_MS = 25;
 const ONE_REPLY = { n: 1, ok: 1, primary: 1 };
 const IN_MEMORY = { ...ONE_REPLY, hinted: 0, durable: 0 };
 
@@ -77,8 +74,12 @@ export class CacheKeys implements KeyProtocol {
       : this.readElsewhere(place, request);
   }
 
-  private isFirst({ partition }: KeyPlace): boolean {
-    return this.caches.line.of(partition) === this.node.id;
+  primaryOf({ partition }: KeyPlace): NodeId | undefined {
+    return this.caches.line.of(partition);
+  }
+
+  private isFirst(place: KeyPlace): boolean {
+    return this.primaryOf(place) === this.node.id;
   }
 
   private answer(place: KeyPlace, single: Dotted | undefined): KeyAnswer {
@@ -95,7 +96,7 @@ export class CacheKeys implements KeyProtocol {
     const message = { kind: "read", internalKey, knownDigest: EMPTY_BYTES, trace } as const;
     const timeoutMs = Math.min(request.timeoutMs, this.node.config.replicaTimeoutMs);
     const { clock, cluster, view } = this.node;
-    return this.atFirst(place, clock.monoMs() + timeoutMs, 1, async (first, leftMs) => {
+    return this.atFirst(place, clock.monoMs() + timeoutMs, async (first, leftMs) => {
       if (first === this.node.id) return this.answer(place, this.caches.read(place)?.single);
       const startedMs = clock.monoMs();
       const reply = await cluster.relay.call(first, message, leftMs, "client");
@@ -107,33 +108,7 @@ export class CacheKeys implements KeyProtocol {
   }
 
   write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
-    settle(waiter, this.writeAtFirst(write));
-  }
-
-  private async writeAtFirst(write: PendingWrite): Promise<CoordinatedWrite> {
-    const { request, place, deadlineMonoMs } = write;
-    let doubt: HutchError | undefined;
-    const ask = async (first: NodeId, leftMs: number): Promise<CoordinatedWrite> => {
-      if (doubt !== undefined && isTooLateToMint(this.node.clock, write)) throw doubt;
-      if (first === this.node.id) return this.writeHere(write);
-      try {
-        return await promised((waiter) =>
-          new ForwardedWrite(this.node, write, first, waiter).begin(leftMs, false),
-        );
-      } catch (thrown) {
-        if (thrown instanceof PeerError && thrown.outcome === "unknown") {
-          doubt = this.inDoubt(first);
-          if (!mayBeMintedTwice(request)) throw doubt;
-        }
-        throw thrown;
-      }
-    };
-    try {
-      return await this.atFirst(place, deadlineMonoMs, Infinity, ask);
-    } catch (thrown) {
-      // Once a node may have stored the write, a refusal by another node does not make the outcome certain.
-      throw doubt ?? thrown;
-    }
+    new CacheRoute(this.node, this, write, waiter).begin();
   }
 
   /** Imports the newest live value as a new write. Without its own expiry, it gets the bucket's default. */
@@ -141,50 +116,33 @@ export class CacheKeys implements KeyProtocol {
     const saved = importedWrite(record, levelConsistency("ONE", 1, false), this.node.nowMs());
     const isEndless = saved.expiry.kind === "at" && saved.expiry.wallMs === 0;
     const request = isEndless ? { ...saved, expiry: DEFAULT_EXPIRY } : saved;
-    await this.writeAtFirst(pendingWrite(this.node.clock, place, key, request, IMPORT_MS_MAX));
+    const write = pendingWrite(this.node.clock, place, key, request, IMPORT_MS_MAX);
+    await promised<CoordinatedWrite>((waiter) => this.write(write, waiter));
     return true;
   }
 
-  private inDoubt(node: NodeId): HutchError {
-    return new HutchError(
-      "write-indeterminate",
-      `Cannot tell whether the cache has the write: node "${this.node.view.nameOf(node)}" did not respond`,
-    );
-  }
-
-  /**
-   * Asks the primary. If that node denies being the primary, it asks the node that is the primary by then.
-   *
-   * @param patience the number of retries after a missing response, because the node may be declared down meanwhile
-   */
-  private async atFirst<T>(
-    { partition, bucket }: KeyPlace,
+  /** Asks the primary. If that node denies being the primary, it asks the node that is the primary by then. */
+  private async atFirst(
+    place: KeyPlace,
     deadlineMonoMs: number,
-    patience: number,
-    ask: (first: NodeId, leftMs: number) => Promise<T>,
-  ): Promise<T> {
-    const { clock, view } = this.node;
-    let asked = "";
+    ask: (first: NodeId, leftMs: number) => Promise<ReadResult>,
+  ): Promise<ReadResult> {
+    const { node } = this;
+    let asked: NodeId | undefined;
     let silences = 0;
     for (;;) {
-      const first = this.caches.line.of(partition);
-      const leftMs = deadlineMonoMs - clock.monoMs();
+      const first = this.primaryOf(place);
+      const leftMs = deadlineMonoMs - node.clock.monoMs();
       try {
         if (first !== undefined && leftMs > 0) return await ask(first, leftMs);
       } catch (thrown) {
-        asked = view.nameOf(first!);
+        asked = first!;
         const isSilent = thrown instanceof PeerError;
-        if (isSilent && ++silences > patience) throw noAnswer(asked);
-        // A change of kind waits for this request, so the request must not wait for that change.
-        const isFenced = this.node.buckets.fences.has(bucket.name);
-        const isOutOfTurn =
-          thrown instanceof HutchError && thrown.code === "unavailable" && !isFenced;
-        const isLeaving =
-          thrown instanceof HutchError && thrown.code === "shutting-down" && first !== view.self;
-        if (!isSilent && !isOutOfTurn && !isLeaving) throw thrown;
+        if (isSilent && ++silences > 1) throw noAnswer(node, asked);
+        if (!isSilent && !isOutOfTurn(node, place, asked, thrown)) throw thrown;
       }
-      if (deadlineMonoMs - clock.monoMs() <= AGAIN_MS) throw noAnswer(asked);
-      await clock.sleep(AGAIN_MS);
+      if (deadlineMonoMs - node.clock.monoMs() <= AGAIN_MS) throw noAnswer(node, asked);
+      await node.clock.sleep(AGAIN_MS);
     }
   }
 
@@ -192,7 +150,7 @@ export class CacheKeys implements KeyProtocol {
   async explain(place: KeyPlace): Promise<ExplainAnswer> {
     const { partition } = place;
     const first = this.caches.line.of(partition);
-    if (first === undefined) throw noAnswer("");
+    if (first === undefined) throw noAnswer(this.node, undefined);
     const { id, peers } = this.node;
     const hear = async (): Promise<Heard> =>
       first === id ? { value: this.caches.held(place)?.record } : hearPeer(peers, place, first);
@@ -216,7 +174,7 @@ export class CacheKeys implements KeyProtocol {
   }
 
   /** Decides and applies the write in one turn. */
-  private writeHere(write: PendingWrite): CoordinatedWrite | Promise<CoordinatedWrite> {
+  writeHere(write: PendingWrite): CoordinatedWrite | Promise<CoordinatedWrite> {
     return this.node.work.mustYield(write.request) ? this.writeLater(write) : this.writeNow(write);
   }
 
@@ -279,10 +237,4 @@ export class CacheKeys implements KeyProtocol {
       nowMs: this.node.nowMs(),
     };
   }
-}
-
-function noAnswer(asked: string): HutchError {
-  const why =
-    asked === "" ? "no node serves yet" : `node "${asked}" holds the key and does not respond`;
-  return new HutchError("unavailable", `Cannot reach the cache: ${why}`);
 }

@@ -1,6 +1,6 @@
 /**
- * Chooses the coordinator of one client write, and hands the write to it. The code calls the coordinator, which assigns
- * the version, the minter.
+ * Names the coordinators of a write to an ordinary bucket, for its route (`request/write-route.ts`). The code calls the
+ * coordinator, which assigns the version, the minter.
  *
  *   coordinator   the first serving replica in ring order, so that one node decides all conditions on a key
  *                 with a context and no condition: this node if it is a serving replica, and otherwise the first
@@ -20,12 +20,6 @@
  *
  * A replica that stands aside (docs/decisions/failures.md) passes a write on, and names its cause. If no other replica
  * accepts it, the first of those by cause and ring order that does not refuse it has to coordinate it.
- *
- * Until something has been sent, a failure is certain and is HTTP 503. Afterwards, it is HTTP 504.
- *
- * The next replica is tried at most twice. The forwarding node first waits for `replica-timeout`, unless the write
- * cannot have arrived, or a refused connection proves that the process has ended. A write without a link to any live
- * coordinator waits half its timeout for one.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
@@ -34,178 +28,119 @@ import type { NodeId } from "../../../gossip/member.ts";
 import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
 import { neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { PeerError } from "../../peers/peer-messages.ts";
 import {
   type ToldCauses,
   isPassedOn,
   standingAside,
   toldCause,
 } from "../../peers/health/stand-aside.ts";
-import { isHealing, isRefusal } from "../../local/replica/replica-rules.ts";
+import { isRefusal } from "../../local/replica/replica-rules.ts";
 import { unavailable } from "../request/errors.ts";
-import { lateForward, ForwardedWrite, pauseForLink } from "../request/forward-write.ts";
+import { ForwardedWrite } from "../request/forward-write.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
   mayBeMintedTwice,
   needsClaim,
   inTime,
-  isTooLateToMint,
 } from "../request/pending-write.ts";
+import { WriteRoute } from "../request/write-route.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import type { WriteCoordination } from "./coordinate-put.ts";
 import { durableDigestOf, mayCount } from "./forwarding-replica.ts";
 import { alwaysReadsFirst } from "./read-before-write.ts";
-import { asRetry } from "./recall-attempt.ts";
 
-/** A write is offered to at most this many coordinators. */
-const MINTERS_MAX = 3;
-const NO_NODES: readonly NodeId[] = [];
 const NO_CAUSES: ToldCauses = new Map();
 
-/** A write that this node has received from a client. It waits for one coordinator after the other. */
-export class WriteRoute implements Waiter<CoordinatedWrite> {
+/** The route of a write to an ordinary bucket. */
+export class ReplicatedRoute extends WriteRoute {
   readonly #here: WriteCoordination;
-  readonly #node: LocalNode;
-  readonly #waiter: Waiter<CoordinatedWrite>;
-  #write: PendingWrite;
   #set: ReplicaSet;
-  #minters: readonly NodeId[] = NO_NODES;
-  /** The index of the coordinator that has the write. */
-  #attempt = 0;
-  #refusal: HutchError | undefined = undefined;
-  /** Set once a node may have stored the write. A refusal by another node then does not make the outcome certain. */
-  #doubt: HutchError | undefined = undefined;
   /** The replicas that stand aside, and have passed the write on. */
   #passing = NO_CAUSES;
-  /** A coordinator that is alive was skipped, because its link took no request. */
-  #lacksLink = false;
 
   constructor(here: WriteCoordination, write: PendingWrite, waiter: Waiter<CoordinatedWrite>) {
+    super(here.node, withQuorumOfOwners(write), waiter);
     this.#here = here;
-    this.#node = here.node;
-    this.#waiter = waiter;
-    this.#write = withQuorumOfOwners(write);
-    this.#set = this.#node.cluster.replicaSets.of(write.place);
+    this.#set = this.replicas;
   }
 
-  begin(): void {
-    const drained = whenDrained(this.#node, this.#write);
-    if (drained === undefined) return this.#check();
-    detour(drained, this.#waiter, () => {
-      this.#set = this.#node.cluster.replicaSets.of(this.#write.place);
-      this.#check();
-    });
+  protected override whenReady(): Promise<void> | undefined {
+    return whenDrained(this.node, this.write);
   }
 
-  #check(): void {
-    const node = this.#node;
-    const { request } = this.#write;
+  protected candidates(): readonly NodeId[] {
+    const { node } = this;
+    const { request } = this.write;
+    // The route may begin again after a wait for a link.
+    if (this.#isInsisting) this.write = { ...this.write, isLastResort: false };
+    this.#passing = NO_CAUSES;
+    this.#set = this.replicas;
     if (needsClaim(request)) node.cluster.claims.expectAwake();
     refuseHopeless(this.#set, request);
-    this.#minters = mintersOf(this.#node, this.#set, this.#write.request);
-    this.#offer();
+    return mintersOf(node, this.#set, request);
   }
 
-  get #leftMs(): number {
-    return this.#write.deadlineMonoMs - this.#node.clock.monoMs();
+  protected decideHere(): void {
+    const { node, write } = this;
+    if (this.#wouldPassOn(node.id)) this.reject(standingAside("lossy"));
+    else if (isPassingOn(node, this.#set, write)) passOn(node, write, this);
+    else this.#here.coordinate(write, this.#set, this);
   }
 
-  #offer(): void {
-    const attemptsLeft = Math.min(this.#minters.length, MINTERS_MAX) - this.#attempt;
-    const leftMs = this.#leftMs;
-    if (attemptsLeft === 0 || leftMs <= 0) return this.#insist();
-    const node = this.#node;
-    // After a suspend, it would replace the writes that have followed its first version, or the client's retry.
-    if (isTooLateToMint(node.clock, this.#write)) return this.#fail(this.#refusal);
-    const minter = this.#minters[this.#attempt]!;
+  protected override forward(minter: NodeId, leftMs: number, waitMs: number): void {
     if (this.#wouldPassOn(minter)) return this.reject(standingAside("lossy"));
-    const isLast = attemptsLeft === 1 || this.#isInsisting;
-    if (minter !== node.id) this.#forwardTo(minter).begin(leftMs, isLast);
-    else if (isPassingOn(node, this.#set, this.#write)) passOn(node, this.#write, this);
-    else this.#here.coordinate(this.#write, this.#set, this);
+    const { node, write } = this;
+    const forwarded = new ForwardedWrite(node, write, minter, this);
+    if (mayCount(node, this.#set)) {
+      const digest = alwaysReadsFirst(write.request)
+        ? durableDigestOf(node, write.place)
+        : EMPTY_BYTES;
+      forwarded.countHere(this.#here.early, digest);
+    }
+    forwarded.begin(leftMs, this.#isInsisting ? leftMs : waitMs);
   }
 
   /** A lossy node ranks after one that has passed the write on, and its silence would leave the outcome unknown. */
   #wouldPassOn(minter: NodeId): boolean {
     if (this.#passing.size === 0 || this.#isInsisting) return false;
-    return this.#node.cluster.aside.isLossy(minter);
+    return this.node.cluster.aside.isLossy(minter);
   }
 
-  #forwardTo(minter: NodeId): ForwardedWrite {
-    const node = this.#node;
-    const { request, place } = this.#write;
-    const forwarded = new ForwardedWrite(node, this.#write, minter, this);
-    if (!mayCount(node, this.#set)) return forwarded;
-    const digest = alwaysReadsFirst(request) ? durableDigestOf(node, place) : EMPTY_BYTES;
-    forwarded.countHere(this.#here.early, digest);
-    return forwarded;
+  /** A coordinator that has missed its quorum has tried every replica. */
+  protected mayRepeat(_minter: NodeId, hasResponded: boolean): boolean {
+    return !hasResponded && mayBeMintedTwice(this.write.request);
   }
 
-  resolve(written: CoordinatedWrite): void {
-    this.#waiter.resolve(written);
-  }
-
-  reject(thrown: unknown): void {
-    const set = this.#set;
-    const { request } = this.#write;
-    const minter = this.#minters[this.#attempt++]!;
-    if (thrown instanceof PeerError && thrown.outcome === "not-sent") {
-      const wouldDisturb = dependsOnStored(request) || needsClaim(request);
-      if (wouldDisturb && this.#node.cluster.health.isOwnFault(set, minter))
-        return this.#awaitLink(unavailable("write", 0, request.consistency.w));
-      const isCommand = request.condition.kind === "command";
-      if (isCommand && set.isAliveForOthers(minter))
-        return this.#awaitLink(minterUnreachable(set, minter));
-      if (!set.isAliveForOthers(minter)) return this.#offer();
-      this.#lacksLink = true;
-      return this.#offer();
-    }
+  protected override goesOnAfter(error: HutchError, minter: NodeId): boolean {
+    if (!isPassedOn(error)) return isRefusal(error);
+    const { id, cluster, peers } = this.node;
     // Its lease spares later writes the detour.
-    if (isPassedOn(thrown) && minter !== this.#node.id && !this.#node.cluster.aside.has(minter))
-      this.#node.peers.onLate?.(minter);
+    if (minter !== id && !cluster.aside.has(minter)) peers.onLate?.(minter);
+    this.#passing = new Map(this.#passing).set(minter, toldCause(error));
     // That replica keeps coordinating other writes of the key, so the next one must not decide beside it.
-    if (this.#isInsisting && isPassedOn(thrown)) return this.#fail(thrown);
-    if (thrown instanceof PeerError) this.#doubt ??= lateForward(set, minter, request);
-    else if (isPassedOn(thrown))
-      this.#passing = new Map(this.#passing).set(minter, toldCause(thrown));
-    else if (isRefusal(thrown))
-      this.#refusal = isHealing(thrown, set.owners.length) ? this.#refusal : thrown;
-    else if (this.#doubt === undefined || !isSiblingLimit(thrown))
-      return this.#waiter.reject(thrown);
-    if (this.#doubt !== undefined && !mayBeMintedTwice(request))
-      return this.#waiter.reject(this.#doubt);
-    this.#write = asRetry(this.#write);
-    if (this.#doubt !== undefined) this.#write = { ...this.#write, mayBeStored: true };
-    this.#offer();
+    return !this.#isInsisting;
   }
 
-  #awaitLink(failure: HutchError): void {
-    const pause = pauseForLink(this.#node.clock, this.#write);
-    if (pause === undefined) return this.#waiter.reject(failure);
-    const write = { ...this.#write, isLastResort: false };
-    detour(pause, this.#waiter, () => new WriteRoute(this.#here, write, this.#waiter).begin());
+  protected override objectionToSkipping(minter: NodeId): HutchError | undefined {
+    const set = this.#set;
+    const { request } = this.write;
+    const wouldDisturb = dependsOnStored(request) || needsClaim(request);
+    if (wouldDisturb && this.node.cluster.health.isOwnFault(set, minter)) return this.unreached();
+    const isCommand = request.condition.kind === "command";
+    return isCommand && set.isAliveForOthers(minter) ? minterUnreachable(set, minter) : undefined;
   }
 
   /** Offers the write once more to the replicas that have passed it on, which then have to coordinate it. */
-  #insist(): void {
-    if (this.#isInsisting || this.#passing.size === 0) return this.#fail(this.#refusal);
-    this.#write = { ...this.#write, isLastResort: true };
+  protected override afterLast(): void {
+    if (this.#isInsisting || this.#passing.size === 0) return super.afterLast();
+    this.write = { ...this.write, isLastResort: true };
     const passing = this.#set.owners.filter((node) => this.#passing.has(node));
-    this.#minters = this.#node.cluster.aside.byCause(passing, this.#passing);
-    this.#attempt = 0;
-    this.#offer();
+    this.offerTo(this.node.cluster.aside.byCause(passing, this.#passing));
   }
 
   get #isInsisting(): boolean {
-    return this.#write.isLastResort === true;
-  }
-
-  #fail(cause: unknown): void {
-    const { w } = this.#write.request.consistency;
-    const failure = this.#doubt ?? cause;
-    if (failure === undefined && this.#lacksLink) this.#awaitLink(unavailable("write", 0, w));
-    else this.#waiter.reject(failure ?? unavailable("write", 0, w));
+    return this.write.isLastResort === true;
   }
 }
 
@@ -300,9 +235,4 @@ function withQuorumOfOwners(write: PendingWrite): PendingWrite {
   const r = Math.max(consistency.r, quorum);
   const pr = Math.max(consistency.pr, quorum);
   return { ...write, request: { ...request, consistency: { ...consistency, r, w, pr, pw } } };
-}
-
-/** The sibling that exceeds the limit may come from the first attempt of the same write. */
-function isSiblingLimit(thrown: unknown): boolean {
-  return thrown instanceof HutchError && thrown.code === "too-many-siblings";
 }

@@ -44,12 +44,6 @@ export function isTakenAsNew(node: LocalNode, request: WriteRequest): boolean {
   return node.cluster.steadiness.isSteady(node.view);
 }
 
-/** The write as a second coordinator gets it. A PATCH or a condition gets there only after a certain refusal. */
-export function asRetry(write: PendingWrite): PendingWrite {
-  if (!mayBeMintedTwice(write.request)) return write;
-  return { ...write, request: { ...write.request, isFirstAttempt: false } };
-}
-
 /** Clients may reuse a key after its window, so an expired entry does not count. */
 export function isRemembered(node: LocalNode, key: Uint8Array): boolean {
   const stored = node.store.get(key);

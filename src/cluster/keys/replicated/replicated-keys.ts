@@ -15,13 +15,13 @@ import { explainKey } from "../request/explain.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
 import { ClientReads } from "./client-reads.ts";
-import { WriteRoute, coordinateForwarded } from "./choose-coordinator.ts";
+import { ReplicatedRoute, coordinateForwarded } from "./choose-coordinator.ts";
 import { WriteCoordination } from "./coordinate-put.ts";
 import type { Coordination } from "./coordination.ts";
 import { FallbackActor, LEASE } from "./fallback-actor.ts";
 import { importState } from "./import-state.ts";
 import type { LinkedClusters } from "./linked-clusters.ts";
-import { forwardTouch, touchState } from "./touch-state.ts";
+import { TouchRoute, touchState } from "./touch-state.ts";
 
 export class ReplicatedKeys implements KeyProtocol {
   readonly reads: ClientReads;
@@ -74,13 +74,15 @@ export class ReplicatedKeys implements KeyProtocol {
     if (write.request.kind === "touch") settle(waiter, this.#touch(write));
     else if (write.place.bucket.properties.links.length > 0)
       settle(waiter, this.#writeLinked(write));
-    else new WriteRoute(this.#here, write, waiter).begin();
+    else new ReplicatedRoute(this.#here, write, waiter).begin();
   }
 
   async #touch(write: PendingWrite): Promise<CoordinatedWrite> {
     const linked = write.place.bucket.properties.links.length > 0 ? this.linked : undefined;
     if (write.request.consistency.level === "EACH_QUORUM") linked?.expectAll(write.place.bucket);
-    const touched = (await forwardTouch(this.#shared, write)) ?? (await this.#touchHere(write));
+    const touched = await promised<CoordinatedWrite>((waiter) =>
+      new TouchRoute(this.#shared.node, write, () => this.#touchHere(write), waiter).begin(),
+    );
     await linked?.tell(write, touched);
     return touched;
   }
@@ -92,7 +94,7 @@ export class ReplicatedKeys implements KeyProtocol {
   }
 
   #routed(write: PendingWrite): Promise<CoordinatedWrite> {
-    return promised((waiter) => new WriteRoute(this.#here, write, waiter).begin());
+    return promised((waiter) => new ReplicatedRoute(this.#here, write, waiter).begin());
   }
 
   async #writeLinked(write: PendingWrite): Promise<CoordinatedWrite> {

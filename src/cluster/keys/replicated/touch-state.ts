@@ -6,20 +6,21 @@
  */
 import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
-import { promised } from "../../../base/concurrency/waiter.ts";
+import { type Waiter, settle } from "../../../base/concurrency/waiter.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { isTouchDue, touchedRecord } from "../../../causality/touch.ts";
+import type { NodeId } from "../../../gossip/member.ts";
 import { type WriteRequest, ttlOfTouch } from "../../../quorum/operation.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
 import { admitted } from "../../local/node/take-state.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
-import { PeerError } from "../../peers/peer-messages.ts";
-import { ForwardedWrite } from "../request/forward-write.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
   expectMintInTime,
   inTime,
 } from "../request/pending-write.ts";
+import { WriteRoute } from "../request/write-route.ts";
 import { gatherQuorum } from "./coordinate-get.ts";
 import type { Coordination } from "./coordination.ts";
 import { spreadState } from "./import-state.ts";
@@ -29,22 +30,40 @@ const NO_ACKS = { n: 0, ok: 0, primary: 0, hinted: 0, durable: 0 };
 /** A touch that updates overtake this often has an unknown outcome. */
 const EXTENSIONS_MAX = 16;
 
-/** Returns `undefined` if this node has to run the touch. Any node can, and a second touch does no harm. */
-export async function forwardTouch(
-  { node }: Coordination,
-  write: PendingWrite,
-): Promise<CoordinatedWrite | undefined> {
-  const { replicaSets, health } = node.cluster;
-  const [first = node.id] = health.coordinators(replicaSets.of(write.place));
-  if (first === node.id) return undefined;
-  const halfMs = Math.max(1, (write.deadlineMonoMs - node.clock.monoMs()) / 2);
-  try {
-    return await promised<CoordinatedWrite>((waiter) =>
-      new ForwardedWrite(node, write, first, waiter).begin(halfMs, false),
-    );
-  } catch (thrown) {
-    if (thrown instanceof PeerError || thrown instanceof HutchError) return undefined;
-    throw thrown;
+/** The first replica has half of the time. Then this node runs the touch, because a second one does no harm. */
+export class TouchRoute extends WriteRoute {
+  readonly #touchHere: () => Promise<CoordinatedWrite>;
+
+  constructor(
+    node: LocalNode,
+    write: PendingWrite,
+    touchHere: () => Promise<CoordinatedWrite>,
+    waiter: Waiter<CoordinatedWrite>,
+  ) {
+    super(node, write, waiter);
+    this.#touchHere = touchHere;
+  }
+
+  protected candidates(): readonly NodeId[] {
+    const { node } = this;
+    const [first = node.id] = node.cluster.health.coordinators(this.replicas);
+    return first === node.id ? [first] : [first, node.id];
+  }
+
+  protected decideHere(): void {
+    settle(this, this.#touchHere());
+  }
+
+  protected mayRepeat(): boolean {
+    return true;
+  }
+
+  protected override goesOnAfter(_error: HutchError, candidate: NodeId): boolean {
+    return candidate !== this.node.id;
+  }
+
+  protected override forward(first: NodeId, leftMs: number, waitMs: number): void {
+    super.forward(first, leftMs / 2, Math.min(leftMs / 2, waitMs));
   }
 }
 

@@ -10,13 +10,8 @@
  * suspended drops its queued messages. A forwarder that wakes after the request's deadline does not offer the write
  * again. Only a pause of both clocks goes undetected.
  */
-import { HutchError } from "../../../base/errors.ts";
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import type { WriteRequest } from "../../../quorum/operation.ts";
-import { WriteQuorum } from "../../../quorum/write-quorum.ts";
-import { writeIndeterminate } from "./errors.ts";
-import { timeoutForBytes } from "../../peers/transfer-time.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import {
   type CoordinateMessage,
@@ -24,22 +19,22 @@ import {
   PeerError,
   type PeerReply,
 } from "../../peers/peer-messages.ts";
+import { isStrongWrite } from "../../peers/forwarded-writes.ts";
 import type { EarlyResponses } from "./early-responses.ts";
 import { writtenOf } from "./forwarded-reply.ts";
-import { type CoordinatedWrite, type PendingWrite, mayBeMintedTwice } from "./pending-write.ts";
-import type { ReplicaSet } from "../../local/view/replica-set.ts";
-import type { Clock } from "../../../ports/clock.ts";
+import type { CoordinatedWrite, PendingWrite } from "./pending-write.ts";
 
-type NodeParts = NodeWith<"config" | "clock" | "peers" | "cluster" | "data" | "view">;
+type NodeParts = NodeWith<"clock" | "peers" | "cluster" | "data" | "view">;
 
 /** The coordinator's budget ends this long before the wait does, to allow for clock drift and message delay. */
 export const MINT_MARGIN_MS = 50;
-const LOOK_MS = 20;
+export const LOOK_MS = 20;
 const GONE_TIMEOUT_MS = 100;
 
 /**
  * One offer of a write to one coordinator. The waiter gets a `PeerError` if there is no response, and the coordinator
- * assigns no version to the write from that moment on.
+ * assigns no version to the write from that moment on. A strong write needs no such promise, because its leader
+ * recognises a repeat.
  */
 export class ForwardedWrite implements Waiter<PeerReply> {
   readonly #node: NodeParts;
@@ -75,10 +70,12 @@ export class ForwardedWrite implements Waiter<PeerReply> {
       this.#forwarder = { node, layoutVersion: layout.version, digest, ticket };
   }
 
-  /** @param isLast no other node will be offered the write */
-  begin(leftMs: number, isLast: boolean): void {
-    const { request, place, key } = this.#write;
-    const { config, clock } = this.#node;
+  /**
+   * @param leftMs the timeout of the write at its coordinator
+   * @param waitMs the coordinator's budget
+   */
+  begin(leftMs: number, waitMs: number): void {
+    const { request, place, key, savedHlc } = this.#write;
     const timeoutMs = Math.ceil(leftMs);
     this.#message = {
       kind: "coordinate",
@@ -89,13 +86,11 @@ export class ForwardedWrite implements Waiter<PeerReply> {
       isForCache: place.bucket.kind.name === "cache",
       isLastResort: this.#write.isLastResort === true,
       mayBeStored: this.#write.mayBeStored === true,
+      savedHlc,
       trace: request.trace,
     };
-    // If no other node may be asked after this one, it gets all the remaining time.
-    const isOnly = isLast || !mayBeMintedTwice(request);
-    const attemptMs = timeoutForBytes(config.replicaTimeoutMs, request.value.length);
-    this.#startedMs = clock.monoMs();
-    this.#untilMs = this.#startedMs + (isOnly ? leftMs : Math.min(attemptMs, leftMs));
+    this.#startedMs = this.#node.clock.monoMs();
+    this.#untilMs = this.#startedMs + waitMs;
     this.#send(this.#startedMs);
   }
 
@@ -112,15 +107,10 @@ export class ForwardedWrite implements Waiter<PeerReply> {
     if (this.#isAnswered) return;
     this.#isAnswered = true;
     this.#closeTicket();
-    const { clock, view } = this.#node;
-    const { answers } = this.#node.data;
-    const { waits } = this.#write.request;
-    const waitedMs = clock.monoMs() - this.#startedMs;
-    if (waits !== undefined && waitedMs >= waits.tellingMs)
-      waits.waited("forward", waitedMs, view.nameOf(this.#target));
+    this.#noteWait();
     let written: CoordinatedWrite;
     try {
-      written = writtenOf(reply, this.#write, answers);
+      written = writtenOf(reply, this.#write, this.#node.data.answers);
     } catch (thrown) {
       return this.#waiter.reject(thrown);
     }
@@ -132,13 +122,25 @@ export class ForwardedWrite implements Waiter<PeerReply> {
     if (this.#isAnswered) return;
     this.#closeTicket();
     const { clock } = this.#node;
-    const waiter = this.#waiter;
-    if (!(thrown instanceof PeerError)) waiter.reject(thrown);
-    else if (thrown.outcome === "unknown")
-      detour(this.#untilTooLate(), waiter, () => waiter.reject(thrown));
+    if (!(thrown instanceof PeerError)) this.#fail(thrown);
+    else if (thrown.outcome === "unknown" && !isStrongWrite(this.#write.request))
+      detour(this.#untilTooLate(), this.#waiter, () => this.#fail(thrown));
     else if (thrown.reason === "overloaded" && this.#untilMs - clock.monoMs() > LOOK_MS)
       clock.after(LOOK_MS, () => this.#send(clock.monoMs()));
-    else waiter.reject(thrown);
+    else this.#fail(thrown);
+  }
+
+  #fail(thrown: unknown): void {
+    this.#noteWait();
+    this.#waiter.reject(thrown);
+  }
+
+  #noteWait(): void {
+    const { waits } = this.#write.request;
+    if (waits === undefined) return;
+    const waitedMs = this.#node.clock.monoMs() - this.#startedMs;
+    if (waitedMs >= waits.tellingMs)
+      waits.waited("forward", waitedMs, this.#node.view.nameOf(this.#target));
   }
 
   /** Settles when the budget has expired, or the process that had it is gone. */
@@ -161,23 +163,4 @@ export class ForwardedWrite implements Waiter<PeerReply> {
       return peers.isConnectionRefused(this.#target);
     }
   }
-}
-
-/**
- * The pause before an unsent write is routed again, because a link is often reopened within moments. Returns
- * `undefined` in the second half of its time, which is left for a retry on another node.
- */
-export function pauseForLink(
-  clock: Clock,
-  { request, deadlineMonoMs }: PendingWrite,
-): Promise<void> | undefined {
-  return deadlineMonoMs - clock.monoMs() > request.timeoutMs / 2 ? clock.sleep(LOOK_MS) : undefined;
-}
-
-export function lateForward(set: ReplicaSet, node: NodeId, request: WriteRequest): HutchError {
-  const quorum = new WriteQuorum(request.consistency);
-  const name = set.view.nameOf(node);
-  quorum.send(name, set.isOwner(node) ? "primary" : "fallback");
-  quorum.fail(name, "timeout");
-  return writeIndeterminate(quorum, request.consistency.w, request.timeoutMs);
 }

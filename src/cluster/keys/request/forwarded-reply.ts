@@ -7,7 +7,7 @@ import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import { decodeAbridged } from "../../../causality/abridged-record.ts";
-import { type Record, decodeRecord } from "../../../causality/record.ts";
+import { type Record, decodeRecord, singleOf } from "../../../causality/record.ts";
 import { valueCount } from "../../../causality/siblings.ts";
 import { errorOfReply } from "../../peers/peer-failure.ts";
 import type { CoordinatedReply, PeerReply } from "../../peers/peer-messages.ts";
@@ -42,7 +42,10 @@ export class ForwardedReply implements Waiter<CoordinatedWrite> {
 export function replyOf(written: CoordinatedWrite, value: Uint8Array): CoordinatedReply {
   const reply = coordinatedReply(written);
   if (reply.record.length === 0)
-    return { ...reply, unsentBytes: written.state.siblings[0]?.value.length };
+    return {
+      ...reply,
+      unsentBytes: written.unsentBytes ?? written.state.siblings[0]?.value.length,
+    };
   return mayOmit(written, value) ? withoutValue(reply) : reply;
 }
 
@@ -67,14 +70,18 @@ export function writtenOf(
   if (reply.kind === "failed") throw errorOfReply(reply);
   if (reply.kind !== "coordinated") throw new HutchError("internal", "Cannot use the peer's reply");
   const { context, acks, session, isReplay, result, nowMs, unsentBytes } = reply;
+  const isStrong = place.bucket.kind.name === "strong";
   let { record } = reply;
   let minted = record.length === 0 ? [] : decodeAbridged(record);
   if (reply.isValueOmitted) {
     minted = withValue(minted, request.value);
-    // Only linked clusters are sent the record from here.
-    record = place.bucket.properties.links.length > 0 ? encodeState(minted) : EMPTY_BYTES;
+    // The record leaves this node only for linked clusters, or in the reply of a replica that has asked its leader.
+    const isSentOn = isStrong || place.bucket.properties.links.length > 0;
+    record = isSentOn ? encodeState(minted) : EMPTY_BYTES;
   }
-  const state = answers.record(place, minted, nowMs, reply.conflictDropped);
+  const state = isStrong
+    ? answers.strong(place, singleOf(minted), nowMs)
+    : answers.record(place, minted, nowMs, reply.conflictDropped);
   return { context, state, acks, session, isReplay, result, record, nowMs, unsentBytes };
 }
 

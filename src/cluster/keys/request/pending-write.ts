@@ -20,7 +20,7 @@ export interface PendingWrite {
   readonly mintByWallMs: number;
   /** For a restored strong key: the write keeps this timestamp, and is rejected unless the key holds an earlier one. */
   readonly savedHlc?: number;
-  /** No other replica has accepted the write, so one that stands aside coordinates it anyway. */
+  /** The write may not be passed on: a replica that stands aside coordinates it anyway, and a strong one leads. */
   readonly isLastResort?: boolean;
   /** An earlier candidate of its route may have stored the write. Only a hint: a node of version 16 does not tell. */
   readonly mayBeStored?: boolean;
@@ -97,6 +97,16 @@ export function needsOneCoordinator(request: WriteRequest): boolean {
  */
 export function mayBeMintedTwice(request: WriteRequest): boolean {
   return !dependsOnStored(request) && request.kind !== "patch";
+}
+
+/** The write as a later candidate gets it. A PATCH or a condition is still a first attempt after a certain refusal. */
+export function asRetry(write: PendingWrite, isInDoubt: boolean): PendingWrite {
+  const { request } = write;
+  return {
+    ...write,
+    request: mayBeMintedTwice(request) ? { ...request, isFirstAttempt: false } : request,
+    mayBeStored: isInDoubt || write.mayBeStored === true,
+  };
 }
 
 /** The retry of such a write has to find its first attempt, even if only one node knows it (`replica/claims.ts`). */

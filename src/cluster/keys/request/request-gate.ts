@@ -92,6 +92,17 @@ export class RequestGate {
     return node.buckets.placeOf(bucket, key);
   }
 
+  /** A value from a backup for a strong key. The limits of the bucket do not apply to it. */
+  pendingRestore(
+    bucketName: string,
+    key: Uint8Array,
+    request: WriteRequest,
+    mintWithinMs: number,
+  ): PendingWrite {
+    const place = this.placeForWrite(bucketName, key, "strong");
+    return pendingWrite(this.#node.clock, place, key, request, mintWithinMs);
+  }
+
   /** Throws for a write that can never succeed. */
   pending(
     bucketName: string,

@@ -27,7 +27,6 @@ import type { KeyProtocol } from "../request/key-protocol.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
-  coordinatedReply,
   pendingWrite,
 } from "../request/pending-write.ts";
 import { AdmittedPeerRequest, type RequestGate } from "../request/request-gate.ts";
@@ -39,18 +38,17 @@ import { LinearizableRead } from "./linearizable-read.ts";
 import { StrongOwners } from "./owners.ts";
 import { Recall } from "./recall.ts";
 import { RetryArchive } from "./retry-archive.ts";
-import { RoutedWrite } from "./routed-write.ts";
 import { StrongCopy, encodedSingle } from "./strong-copy.ts";
 import {
   type ReplicaReply,
   type StrongQuestion,
-  COORDINATED,
   KEPT_TERMS,
   REPLICA_REPLY,
   STRONG_QUESTION,
   YES,
 } from "./strong-messages.ts";
 import { StrongReads } from "./strong-reads.ts";
+import { StrongRoute } from "./strong-route.ts";
 import { StrongWrites } from "./strong-write.ts";
 
 /** The timeout for finding the leader in `explain`. */
@@ -157,11 +155,11 @@ export class StrongKeys implements KeyProtocol {
   }
 
   write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
-    new RoutedWrite(this.writes, write, "client", waiter).begin();
+    new StrongRoute(this.writes, write, "client", waiter).begin();
   }
 
   writeForwarded(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
-    new RoutedWrite(this.writes, write, "node", waiter).begin();
+    new StrongRoute(this.writes, write, write.isLastResort ? "owner" : "node", waiter).begin();
   }
 
   /** The write keeps the time of the record, and is refused where the key holds a later one. */
@@ -181,7 +179,7 @@ export class StrongKeys implements KeyProtocol {
     }
   }
 
-  /** Another node asks about a key, or forwards a write that is to be decided here. */
+  /** Another node asks about a key. */
   answer(
     { body, record }: StrongMessage,
     from: NodeId,
@@ -215,17 +213,6 @@ export class StrongKeys implements KeyProtocol {
       }
       case "look":
         return this.#looking.add({ question, waiter: new EncodedReply(REPLICA_REPLY, waiter) });
-      case "write":
-      case "restore": {
-        const write = this.pendingOf(question, budgetMs);
-        const source = question.isPassedOn ? "owner" : "node";
-        return new RoutedWrite(
-          this.writes,
-          write,
-          source,
-          new EncodedReply(WRITTEN, waiter),
-        ).begin();
-      }
       case "terms":
         return settle(new EncodedReply(KEPT_TERMS, waiter), this.recall.answer(question));
       default:
@@ -246,21 +233,6 @@ export class StrongKeys implements KeyProtocol {
     } catch (thrown) {
       waiter.reject(thrown);
     }
-  }
-
-  /** The limits of the bucket do not apply to a restore. */
-  private pendingOf(
-    question: Extract<StrongQuestion, { kind: "write" | "restore" }>,
-    budgetMs: number,
-  ): PendingWrite {
-    const { node } = this;
-    const { bucket, key, request } = question;
-    if (question.kind === "write") return this.gate.pending(bucket, key, request, budgetMs);
-    const place = this.gate.placeForWrite(bucket, key, "strong");
-    return {
-      ...pendingWrite(node.clock, place, key, request, budgetMs),
-      savedHlc: question.savedHlc,
-    };
   }
 
   private async replyTo(
@@ -288,10 +260,6 @@ export class StrongKeys implements KeyProtocol {
 interface Encoder<Value> {
   encode(value: Value): Uint8Array;
 }
-
-const WRITTEN: Encoder<CoordinatedWrite> = {
-  encode: (written) => COORDINATED.encode(coordinatedReply(written)),
-};
 
 /** Passes the result of a peer's request on as the body of its reply. */
 class EncodedReply<Value> implements Waiter<Value> {

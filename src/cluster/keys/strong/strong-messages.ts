@@ -4,8 +4,6 @@
  *   promise   accept no other leader up to this term, and send your version of the key
  *   accept    store this version, unless you have promised a later term
  *   look      send your version, and whether you have promised a later term
- *   write     decide this client's write, or forward it to the leader
- *   restore   the same for a value from a backup, which keeps its timestamp
  *   settle    commit the state of the key, and send it
  *   archive   store these retries, which are about to leave the record of the key
  *   terms     adopt these promises, and send yours
@@ -14,19 +12,13 @@
  *
  *   accept   u8 1 | u8 2 | internal key bytes | record bytes
  *   look     u8 1 | u8 3 | internal key bytes | known digest bytes
- *   write    u8 1 | u8 4 | passed on u8 | bucket text | key bytes | request (`peer-codec-write.ts`)
  *   reply    yes u8 | term varint | node 8 | vouches u8 | same u8 | has a record u8 | record bytes, if it has one
  */
 import { pooledBytes } from "../../../base/collections/byte-pool.ts";
 import type { ByteReader } from "../../../base/encoding/byte-reader.ts";
 import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { hex } from "../../../base/bytes.ts";
-import {
-  readBoolean,
-  readText,
-  writeNodeId,
-  writeText,
-} from "../../../base/encoding/message-fields.ts";
+import { readBoolean, writeNodeId } from "../../../base/encoding/message-fields.ts";
 import { readNode } from "../../../causality/actor.ts";
 import {
   KEY_DIGEST_BYTES,
@@ -34,9 +26,6 @@ import {
   RETRIES_MAX,
   type Retry,
 } from "../../../causality/timeline.ts";
-import type { WriteRequest } from "../../../quorum/operation.ts";
-import { STRONG_WRITE_CODES } from "../../peers/forwarded-writes.ts";
-import type { CoordinatedReply } from "../../peers/peer-messages.ts";
 import {
   type Field,
   type Message,
@@ -52,24 +41,14 @@ import {
   variants,
   varint,
 } from "../../../base/encoding/message-table.ts";
-import { REPLY_CODES, decodeReply, encodeReply } from "../../peers/peer-codec-replies.ts";
 import { GIVEN_PROMISE, NO_PROMISE, type Promised } from "../../local/replica/terms.ts";
-import { decodeRequestOf16, encodeRequestAs16 } from "../../peers/writes-of-version-16.ts";
 
-const BUCKET_BYTES_MAX = 63;
 /** The maximum number of promises in one message. */
 export const TERMS_MAX = 4096;
-/** Frozen, like the codes in the table of the other requests. */
-const CODES = { accept: 2, look: 3, write: STRONG_WRITE_CODES.write } as const;
+/** Frozen, like the codes in the table of the other requests. 4 and 7 were forwarded writes. */
+const CODES = { accept: 2, look: 3 } as const;
 /** The usual size of a message without its keys, values and records. A longer message outgrows its buffer. */
 const HEAD_BYTES = 32;
-const WRITE_HEAD_BYTES = 160;
-
-const write: Field<WriteRequest> = {
-  bytesMin: 1,
-  write: encodeRequestAs16,
-  read: decodeRequestOf16,
-};
 
 const digest = raw(KEY_DIGEST_BYTES);
 export const RETRY: Field<Retry> = struct({
@@ -83,14 +62,11 @@ export const RETRY: Field<Retry> = struct({
   answer: text(LONG_ANSWERS_BYTES_MAX),
 });
 
-const FORWARDED = { isPassedOn: flag, bucket: text(BUCKET_BYTES_MAX), key: bytes, request: write };
-
 const RARE_QUESTION = variants(
   {
     promise: [1, struct({ term: varint, internalKey: bytes })],
     settle: [5, struct({ isPassedOn: flag, internalKey: bytes })],
     terms: [6, struct({ given: list(GIVEN_PROMISE, TERMS_MAX) })],
-    restore: [STRONG_WRITE_CODES.restore, struct({ ...FORWARDED, savedHlc: varint })],
     archive: [8, struct({ internalKey: bytes, retries: list(RETRY, RETRIES_MAX) })],
   },
   "question about a strong key",
@@ -99,14 +75,6 @@ const RARE_QUESTION = variants(
 export type StrongQuestion =
   | { readonly kind: "accept"; readonly internalKey: Uint8Array; readonly record: Uint8Array }
   | { readonly kind: "look"; readonly internalKey: Uint8Array; readonly knownDigest: Uint8Array }
-  | {
-      readonly kind: "write";
-      /** Marks a request from a replica that has promised the receiver. It is not forwarded again. */
-      readonly isPassedOn: boolean;
-      readonly bucket: string;
-      readonly key: Uint8Array;
-      readonly request: WriteRequest;
-    }
   | ValueOf<typeof RARE_QUESTION>;
 
 export const STRONG_QUESTION: Message<StrongQuestion> = pooledMessage(
@@ -125,12 +93,6 @@ function writeQuestion(writer: ByteWriter, question: StrongQuestion): void {
       writer.u8(CODES.look);
       writer.bytes(question.internalKey);
       return writer.bytes(question.knownDigest);
-    case "write":
-      writer.u8(CODES.write);
-      writer.u8(question.isPassedOn ? 1 : 0);
-      writeText(writer, question.bucket);
-      writer.bytes(question.key);
-      return encodeRequestAs16(writer, question.request);
     default:
       return RARE_QUESTION.write(writer, question);
   }
@@ -142,14 +104,6 @@ function readQuestion(reader: ByteReader): StrongQuestion {
       return { kind: "accept", internalKey: reader.view(), record: reader.view() };
     case CODES.look:
       return { kind: "look", internalKey: reader.view(), knownDigest: reader.view() };
-    case CODES.write:
-      return {
-        kind: "write",
-        isPassedOn: readBoolean(reader),
-        bucket: readText(reader, BUCKET_BYTES_MAX),
-        key: reader.view(),
-        request: decodeRequestOf16(reader),
-      };
     default:
       reader.offset--; // the table reads the code itself
       return RARE_QUESTION.read(reader);
@@ -157,8 +111,6 @@ function readQuestion(reader: ByteReader): StrongQuestion {
 }
 
 function bytesOfQuestion(question: StrongQuestion): number {
-  if ("request" in question)
-    return WRITE_HEAD_BYTES + question.key.length + question.request.value.length;
   if (question.kind === "terms") return HEAD_BYTES;
   const recordBytes = question.kind === "accept" ? question.record.length : 0;
   return HEAD_BYTES + question.internalKey.length + recordBytes;
@@ -224,17 +176,6 @@ const KEPT = struct({
 /** The response to `terms`, with a promise for each requested group. */
 export type KeptTerms = ValueOf<typeof KEPT>;
 export const KEPT_TERMS: Message<KeptTerms> = message(KEPT);
-
-/** The response to `write`. */
-const coordinated: Field<CoordinatedReply> = {
-  bytesMin: 1,
-  write: encodeReply,
-  read: (reader) => decodeReply(REPLY_CODES.coordinated, reader) as CoordinatedReply, // by its code
-};
-export const COORDINATED: Message<CoordinatedReply> = pooledMessage(
-  coordinated,
-  ({ record, result }) => WRITE_HEAD_BYTES + record.length + result.length,
-);
 
 /** A `message` whose encoding is short-lived, because a link copies it into a frame. */
 function pooledMessage<Value>(

@@ -16,7 +16,7 @@ import type { StrongOwners } from "./owners.ts";
 import { type Tally, ROUND_MS_MAX, Round } from "./round.ts";
 import { type Leader, holdersOf } from "./leader.ts";
 import { type Promised, NO_PROMISE } from "../../local/replica/terms.ts";
-import { LeaderRoute, type RequestSource } from "./leader-route.ts";
+import { type RequestSource, askLeaders } from "./leader-route.ts";
 import type { ShownCopy, StrongCopy } from "./strong-copy.ts";
 import {
   type ReplicaReply,
@@ -72,11 +72,10 @@ export class StrongReads {
     source: RequestSource,
     deadlineMonoMs: number,
   ): Promise<Dotted | undefined> {
-    const route = new LeaderRoute(this.copies, place, source, deadlineMonoMs);
-    return route.follow((node, timeoutMs) =>
+    return askLeaders(this.copies, place, source, deadlineMonoMs, (node, timeoutMs, mustLead) =>
       node === this.node.id
         ? this.settleHere(place, deadlineMonoMs)
-        : this.askLeader(place, node, route.isPassedOn, timeoutMs),
+        : this.askLeader(place, node, mustLead, timeoutMs),
     );
   }
 

@@ -278,6 +278,7 @@ export class StrongWrites {
     const isReplay = decided.kind === "repeated";
     const shown = isReplay ? firstAnswer(stored!.single, decided.first, request) : stored?.single;
     const state = this.stateOf(place, shown);
+    const record = isReplay ? encodedSingle(shown!) : (stored?.record ?? EMPTY_BYTES);
     const { sessions, node } = this;
     return {
       context: state.context,
@@ -286,7 +287,8 @@ export class StrongWrites {
       session: sessions.afterWrite(request.session, place, recordOf(shown)),
       isReplay,
       result: isReplay ? EMPTY_BYTES : decided.result,
-      record: isReplay ? encodedSingle(shown!) : (stored?.record ?? EMPTY_BYTES),
+      // The sender of a command needs its result, and not the whole value.
+      record: request.condition.kind === "command" ? EMPTY_BYTES : record,
       nowMs: node.nowMs(),
     };
   }

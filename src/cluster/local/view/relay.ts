@@ -20,6 +20,7 @@ import { HutchError, attempt } from "../../../base/errors.ts";
 import { type NodeId, generationOf } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { has } from "../../peers/capabilities.ts";
+import { isStrongWrite } from "../../peers/forwarded-writes.ts";
 import { FAILING_TAIL_MS } from "../../peers/health/link-delay.ts";
 import type { StandAside } from "../../peers/health/stand-aside.ts";
 import { failedReplyOf } from "../../peers/peer-failure.ts";
@@ -39,7 +40,7 @@ import {
   RELAY_ANSWER,
   RELAY_QUESTION,
 } from "../../peers/relay-messages.ts";
-import { writeAs16 } from "../../peers/writes-of-version-16.ts";
+import { decodeReplyOf16, writeAs16 } from "../../peers/writes-of-version-16.ts";
 import type { ViewHolder } from "./view-holder.ts";
 
 /** The members that one request considers as its relay. Without a fit one, it takes the direct link. */
@@ -150,8 +151,10 @@ export class Relay implements Caller {
     });
     this.sentCount++;
     // A leader that stands aside passes no write on, so without its lease this node would depose its successor.
-    if (request.kind === "strong") this.#peers.onLate?.(target);
-    const outcome = outcomeOf(await this.#hand(relay, body, timeoutMs, priority));
+    const isStrong =
+      request.kind === "coordinate" ? isStrongWrite(request.request) : request.kind === "strong";
+    if (isStrong) this.#peers.onLate?.(target);
+    const outcome = outcomeOf(await this.#hand(relay, body, timeoutMs, priority), isTranslated);
     if (typeof outcome !== "string") return outcome;
     // The fault may be the target's, and the direct link sees no late write while requests go around it.
     this.#peers.onLate?.(target);
@@ -214,11 +217,13 @@ function answerOf(
 }
 
 /** A link may replace a reply by a refusal, so only an envelope can say that a request was not sent. */
-function outcomeOf(answer: PeerReply): PeerReply | PeerError["outcome"] {
+function outcomeOf(answer: PeerReply, isTranslated: boolean): PeerReply | PeerError["outcome"] {
   if (answer.kind !== "relay") return "unknown";
   const opened = attempt(DecodeError, () => {
     const { outcome, reply } = RELAY_ANSWER.decode(answer.body);
-    return outcome === "replied" ? RELAYED_REPLY.decode(reply) : outcome;
+    if (outcome !== "replied") return outcome;
+    const decoded = RELAYED_REPLY.decode(reply);
+    return isTranslated ? decodeReplyOf16(decoded) : decoded;
   });
   return opened ?? "unknown";
 }

@@ -17,7 +17,13 @@ import { LayoutManager } from "./layout-manager.ts";
 import { ShipReceiver } from "../shipping/ship-receiver.ts";
 import { TransferMeter } from "./transfer-meter.ts";
 
-/** The requests whose sender has chosen this node by its own layouts, and counts the reply. */
+/**
+ * The requests whose sender has chosen this node by its own layouts, and counts the reply. The fence keeps a member
+ * that was passed over from completing a quorum of old replicas, which the new ones would never hear of.
+ *
+ * `coordinate` is not among them, for any kind of bucket. Its sender counts nothing: the receiver gathers the quorum
+ * under its own layouts, and meets the fence itself if those are stale. Fencing the reply would deny a stored write.
+ */
 const FENCED: ReadonlySet<PeerRequest["kind"]> = new Set<PeerRequest["kind"]>([
   "read",
   "claim",
