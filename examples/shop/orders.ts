@@ -1,5 +1,6 @@
 import { Hono } from "hono";
 import type { HutchClient } from "hutch/client";
+import { itemsOf } from "./cart.ts";
 import type { Env } from "./session.ts";
 
 type Order = { at: number; items: Record<string, number> };
@@ -9,10 +10,12 @@ export function orders(hutch: HutchClient) {
   return new Hono<Env>()
     .post("/", async (c) => {
       const carts = hutch.bucket<Order["items"]>("carts");
-      const items = await carts.get(c.var.id);
-      if (items === undefined) return c.text("The cart is empty.", 409);
+      const items = itemsOf(await carts.get(c.var.id));
+      const ordered = Object.entries(items);
+      if (ordered.length === 0) return c.text("The cart is empty.", 409);
       await history.add({ at: Date.now(), items }, { prefix: `${c.var.id}/` });
-      await carts.delete(c.var.id);
+      const increment = Object.fromEntries(ordered.map(([item, amount]) => [item, -amount]));
+      await carts.patch(c.var.id, { increment });
       return c.body(null, 204);
     })
     .get("/", async (c) => {

@@ -379,6 +379,36 @@ test("recipes.md: an item that is added during an order stays in the cart", asyn
   ]);
 });
 
+test("recipes.md: a checkout subtracts what it has ordered, and a second click orders nothing", async () => {
+  const id = newKey();
+  await client.bucket("carts").patch(id, { increment: { tea: 3 } });
+  const ask = (routes, path, method) => visiting(id, routes).request(path, { method });
+  const slow = new HutchClient({
+    urls: [cluster.url(0)],
+    coalesce: false,
+    async fetch(url, init) {
+      if (init.method === "PUT" && url.includes("orders")) await ask(cart(client), "/tea", "POST");
+      return fetch(url, init);
+    },
+  });
+  expect((await ask(orders(slow), "/", "POST")).status).toBe(204);
+  expect(await (await ask(cart(client), "/", "GET")).json()).toEqual({ tea: 1 });
+  for (const status of [204, 409])
+    expect((await ask(orders(client), "/", "POST")).status).toBe(status);
+  const ordered = await (await ask(orders(client), "/", "GET")).json();
+  expect(ordered.map(({ items }) => items)).toEqual([{ tea: 1 }, { tea: 3 }]);
+  expect(await (await ask(cart(client), "/", "GET")).json()).toEqual({});
+});
+
+test("recipes.md: two simultaneous checkouts both order, and both subtract", async () => {
+  const id = newKey();
+  await client.bucket("carts").patch(id, { increment: { tea: 3 } });
+  const order = async ({ own }) =>
+    (await visiting(id, orders(own)).request("/", { method: "POST" })).status;
+  expect(await race(order)).toEqual([204, 204]);
+  expect(await client.bucket("carts").get(id)).toEqual({ tea: -3 });
+});
+
 test("recipes.md: the index gives an address to one user", () =>
   inEachState("emails", "former", async ({ key }) => {
     const results = await race(({ own, who }) => setEmail(own, `${who} ${key}`, key));
