@@ -268,14 +268,14 @@ var OF_METHODS = {
   has: CALL,
   touch: [...CALL, "ttl"],
   getOrSet: [...READ, ...VALUE, "idempotencyKey", "onError"],
-  put: [...CHANGE, ...VALUE],
+  put: [...CHANGE, ...VALUE, "replaceCrdt"],
   add: [...CHANGE, ...VALUE, "prefix"],
-  upload: [...CHANGE, ...VALUE, "onProgress"],
+  upload: [...CHANGE, ...VALUE, "replaceCrdt", "onProgress"],
   download: [...CALL, "range", "dot", "onProgress"],
   delete: CHANGE,
   deletePrefix: [...CALL, "all", "dryRun", ...RANGE_OPTIONS, "prefix"],
   patch: [...CHANGE, "ttl", "expiresAt"],
-  update: [...READ, ...VALUE, "context", "idempotencyKey"],
+  update: [...READ, ...VALUE, "context", "idempotencyKey", "replaceCrdt"],
   lease: [...CALL, "ttl", "wait"],
   list: LIST,
   keys: LIST,
@@ -687,7 +687,8 @@ function writeHeaders(options) {
     "X-Expires-At": options.expiresAt,
     "Content-Type": options.contentType,
     "Content-Encoding": options.contentEncoding,
-    "Idempotency-Key": options.idempotencyKey
+    "Idempotency-Key": options.idempotencyKey,
+    "X-Replace-Crdt": options.replaceCrdt ? "true" : undefined
   };
   for (const [name, given] of Object.entries(metadata ?? {})) {
     const value = String(given).replace(/^[\t\n\r ]+/, "").replace(/(?<![\t\n\r ])[\t\n\r ]+$/, "");
@@ -2173,7 +2174,8 @@ class KeyWrites {
   }
   async #send(key, options, idempotencyKey, value, turn, chain) {
     const [calls, contexts] = [this.#calls, this.#contexts];
-    const [remembered, since] = [contexts.get(key), contexts.writeCount];
+    const [known, since] = [contexts.get(key), contexts.writeCount];
+    const remembered = value !== undefined || this.isStrong ? known : "";
     const body = await value;
     const isPlain = !options.ifMatch && !options.ifNoneMatch;
     const isOwn = options.context === undefined && chain !== undefined;
@@ -2210,8 +2212,10 @@ class KeyWrites {
         throw thrown;
       written = await send(this.#insteadOfContext(thrown, key, body, chain));
     }
+    this.isStrong ||= written.fencingToken > 0;
+    const isKept = context !== "" || isOwn && known !== remembered;
     if (chain)
-      contexts.written(key, written.context, context !== "", chain);
+      contexts.written(key, written.context, isKept, chain);
     else if (context !== "")
       contexts.set(key, written.context);
     return written;
@@ -2228,8 +2232,6 @@ class KeyWrites {
   #insteadOfContext(refusal, key, body, chain) {
     const isCache = !this.isStrong && !refusal.data["fencingToken"];
     const isRepeatable = !isOutgoing(body) || body.isRepeatable;
-    if (isCache && body === undefined)
-      return { "X-Causal-Context": "" };
     if ((isCache || chain.wasAbsent) && isRepeatable && refusal.context === "")
       return { "X-Causal-Context": "", "If-None-Match": "*" };
     throw new RequestError(refusal.code, `Cannot write "${key}": it has changed since this handle read it; read it again, or pass context: "" to ` + "write it regardless", { ...refusal, cause: refusal });
@@ -2248,7 +2250,7 @@ class KeyWrites {
   }
 }
 function commutes(change, { ifMatch, ifNoneMatch }) {
-  return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
+  return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete) && change?.replace === undefined;
 }
 
 // src/base/text/spellings.ts
@@ -2663,14 +2665,15 @@ function groupOf(prefix) {
     return text;
   throw unreadable("it names a group that is none");
 }
-function listedKey({ key, keyB64, etag, size, expiresAt, siblings }) {
+function listedKey({ key, keyB64, etag, size, expiresAt, siblings, crdt }) {
   return {
     key: key ?? keyB64 ?? "",
     keyBytes: keyB64 === undefined ? undefined : bytesOfBase64url(keyB64),
     etag,
     sizeBytes: size,
     expiresAt: expiresAt ?? undefined,
-    siblingCount: typeof siblings === "number" ? siblings : siblings.length
+    siblingCount: typeof siblings === "number" ? siblings : siblings.length,
+    ...crdt && { isCrdt: true }
   };
 }
 async function readPage(response, isWhole) {
@@ -2889,6 +2892,7 @@ class Bucket {
   }
   async download(key, options = {}) {
     const begun = await this.#calls.download(this.name, key, this.#callOptions(options, "download"));
+    this.#writes.isStrong ||= begun.headers.has("X-Fencing-Token");
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
       this.#contexts.read(key, entry.context, entry.kind === "absent");
@@ -3043,7 +3047,7 @@ class Bucket {
         if (options.writeBack !== false)
           return await write();
       } catch (thrown) {
-        if (!(thrown instanceof HutchError && /^(?:read-only|quota-exceeded|bad-ttl)$/.test(thrown.code)))
+        if (!(thrown instanceof HutchError && /^(?:read-only|quota-exceeded|bad-ttl|wrong-type)$/.test(thrown.code)))
           throw thrown;
       }
       return { context, etag };

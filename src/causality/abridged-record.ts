@@ -32,7 +32,7 @@ export function decodeAbridged(bytes: Uint8Array, change?: Change): Record {
   for (const step of change ?? []) {
     // With a causal context, the deletion of a field may remove only some members of a run.
     if (step.word === "delete") return decodeRecord(bytes);
-    if (step.word === "increment") continue;
+    if (step.word === "increment" || step.word === "replace") continue;
     const part = encodePart({ type: "member", field: step.field, json: step.json });
     named.add(hashOf(part, 0, part.length));
   }

@@ -5,18 +5,22 @@
  *   add, set      replace the parts of the member or field that the coordinator sees
  *   remove        removes these parts
  *   delete        removes all parts of the field
+ *   replace       is applied by `replace-parts.ts`
  *
  * - Each new part gets its own dot, with consecutive counters.
  * - A memo records the totals of removed counter parts (`memos.ts`). Every change stores its newest dot, if necessary
  *   as an empty memo, so a replica that knows this dot also knows the removals.
+ * - A field that has only initial parts (`initial-parts.ts`) may become a register, and its empty list a set.
  * - The next change drops tombstones, expired values, and parts whose type differs from the visible one.
  */
+import { assert } from "../base/assert.ts";
 import { HutchError } from "../base/errors.ts";
 import type { Actor } from "./actor.ts";
 import { type CausalContext, covers } from "./causal-context.ts";
 import type { Change, ChangeStep } from "./change.ts";
 import { isDead } from "./distinct.ts";
 import { expiryOf, shownParts } from "./fold.ts";
+import { isInitial } from "./initial-parts.ts";
 import { countWithRuns } from "./member-runs.ts";
 import { SettledTotals, type Settlement, forgetSettled, joinMemos } from "./memos.ts";
 import { type Memo, type Part, WHOLE_KEY, encodeMemo, encodePart } from "./parts.ts";
@@ -27,6 +31,10 @@ import type { Entry } from "./siblings.ts";
 
 /** The maximum number of parts that a key may have after a change. */
 export const PARTS_MAX = 10_000;
+
+/** The advice of the errors between plain values and CRDTs. */
+export const WRITE_AS_CRDT =
+  'write the whole value as a CRDT with the PATCH {"replace":VALUE}, or in an import with --crdt';
 
 export interface ChangeSetting extends Settlement {
   readonly actor: Actor;
@@ -51,9 +59,9 @@ export function changeParts(before: Record, change: Change, setting: ChangeSetti
   const pieces = piecesOf(before);
   if (pieces.plain.some(({ payload }) => !isDead(payload, setting.nowMs)))
     throw wrongType(
-      pieces.parts.length === 0
-        ? "a PUT has written it whole; DELETE it first (PATCH changes what PATCH has made)"
-        : "a PUT has written it whole beside the changes; DELETE it first (GET shows both)",
+      (pieces.parts.length === 0
+        ? "it holds a plain value"
+        : "it holds a plain value beside its CRDT, and GET shows both") + `; ${WRITE_AS_CRDT}`,
     );
   const draft = new Draft(pieces, namesIn(change), setting);
   for (const step of change) draft.do(step);
@@ -71,7 +79,7 @@ function namesIn(change: Change): Names {
   for (const step of change) {
     const named = names.get(step.field) ?? new Set<string>();
     if (named === "all") continue;
-    names.set(step.field, step.word === "delete" ? "all" : named);
+    names.set(step.field, step.word === "delete" || step.word === "set" ? "all" : named);
     if (step.word === "add" || step.word === "remove") named.add(step.json);
   }
   return names;
@@ -143,6 +151,8 @@ class Draft {
 
   do(step: ChangeStep): void {
     const { word, field } = step;
+    assert(word !== "replace", "a replacement has no draft");
+    this.#dropUnfitInitial(step);
     switch (word) {
       case "delete":
         if (this.#isWhole === true) throw wrongType(HAS_NO_FIELDS);
@@ -163,6 +173,19 @@ class Draft {
         this.#increment(field, step.amount);
         break;
     }
+  }
+
+  /** The type that `replace` has guessed for a field gives way to that of its first change. */
+  #dropUnfitInitial({ word, field }: ChangeStep): void {
+    const own = this.#fields.get(field);
+    if (own === undefined || word === "delete" || word === "increment") return;
+    const isUnfit = ({ part }: PlacedPart): boolean =>
+      part.type === "latest" ? word !== "set" && part.json === "[]" : word === "set";
+    const isGuessed = ({ placed, fresh }: Slot): boolean =>
+      fresh === undefined && placed.every((one) => isInitial(one) && isUnfit(one));
+    if (!own.slots.values().every(isGuessed) || own.hasOthers) return;
+    for (const { placed } of own.slots.values()) for (const one of placed) this.#take(one);
+    this.#fields.delete(field);
   }
 
   /** A key is either a single counter or set, or a map of fields, and each field has one type. */
@@ -274,12 +297,7 @@ class Draft {
   }
 
   #refuseTooMany(count: number): void {
-    if (count <= PARTS_MAX || count <= countWithRuns(this.#pieces.parts)) return;
-    throw new HutchError(
-      "value-too-large",
-      `Cannot change the key: it would have ${count} counts, members and fields, want at most ${PARTS_MAX}`,
-      { data: { partsMax: PARTS_MAX } },
-    );
+    if (count > countWithRuns(this.#pieces.parts)) expectFewParts(count);
   }
 
   /** Returns `undefined` if the existing memos are complete and none belongs to a deleted or expired value. */
@@ -319,6 +337,15 @@ class Draft {
     const others = left.filter((entry) => entry !== own);
     return [...others, written].sort((a, b) => (a.actor < b.actor ? -1 : 1));
   }
+}
+
+export function expectFewParts(count: number): void {
+  if (count <= PARTS_MAX) return;
+  throw new HutchError(
+    "value-too-large",
+    `Cannot change the key: it would have ${count} counts, members and fields, want at most ${PARTS_MAX}`,
+    { data: { partsMax: PARTS_MAX } },
+  );
 }
 
 const HAS_FIELDS =

@@ -6,15 +6,16 @@
  *   {"set":{"name":"Ann"}}                   last-writer-wins registers
  *   {"add":["tea"]}                          members of a set                  {"add":{"tags":["new"]}}
  *   {"increment":1}                          a counter                         {"increment":{"tea":2}}
+ *   {"replace":{"tea":2}}                    the whole value, alone (`replace-parts.ts`)
  *
  * A number or a list applies to the key itself, and an object applies to its fields. Removals run first, whatever their
  * order in the text, so `{"delete":["tea"],"increment":{"tea":2}}` restarts the counter at 2.
  */
-import { utf8Text } from "../base/bytes.ts";
+import { startsWith, utf8, utf8Text } from "../base/bytes.ts";
 import { HutchError } from "../base/errors.ts";
 import { WHOLE_KEY } from "./parts.ts";
 
-export const WORDS = ["delete", "remove", "set", "add", "increment"] as const;
+export const WORDS = ["delete", "remove", "set", "add", "increment", "replace"] as const;
 type Word = (typeof WORDS)[number];
 
 /** The maximum number of steps in one change. */
@@ -23,6 +24,7 @@ export const CHANGES_MAX = 1000;
 export type ChangeStep =
   | { readonly word: "delete"; readonly field: string }
   | { readonly word: "remove" | "set" | "add"; readonly field: string; readonly json: string }
+  | { readonly word: "replace"; readonly field: typeof WHOLE_KEY; readonly json: string }
   | { readonly word: "increment"; readonly field: string; readonly amount: number };
 
 export type Change = readonly ChangeStep[];
@@ -40,6 +42,8 @@ export function readChange(json: unknown): Change {
     Object.hasOwn(members, word) ? stepsOf(word, members[word]) : [],
   );
   if (Object.keys(members).length === 0) throw bad("nothing is asked for", WORDS.join(", "));
+  if (Object.hasOwn(members, "replace") && Object.keys(members).length > 1)
+    throw bad('"replace" has other operations beside it', "it alone");
   if (steps.length > CHANGES_MAX)
     throw new HutchError(
       "value-too-large",
@@ -60,9 +64,16 @@ export function decodeChange(bytes: Uint8Array): Change {
   return readChange(json);
 }
 
+const REPLACEMENT_START = utf8('{"replace":');
+
+/** Reads only the start of a change that `JSON.stringify` has written. */
+export function isReplacement(bytes: Uint8Array): boolean {
+  return startsWith(bytes, REPLACEMENT_START);
+}
+
 /** True if the change removes something, so that its effect depends on the stored state. */
 export function takesAway(change: Change): boolean {
-  return change.some(isRemoval);
+  return change.some((step) => isRemoval(step) || step.word === "replace");
 }
 
 /** True if the change cannot create or enlarge a value. */
@@ -91,7 +102,17 @@ function stepsOf(word: Word, json: unknown): ChangeStep[] {
       const counts = typeof json === "number" ? [[WHOLE_KEY, json] as const] : fieldsOf(json, word);
       return counts.map(([field, amount]) => ({ word, field, amount: wholeOf(amount) }));
     }
+    case "replace":
+      expectCrdtValue(json);
+      return [{ word, field: WHOLE_KEY, json: textOf(json) }];
   }
+}
+
+function expectCrdtValue(json: unknown): void {
+  if (typeof json === "number") wholeOf(json);
+  else if (Array.isArray(json)) json.forEach(memberOf);
+  else if (typeof json === "object" && json !== null) Object.keys(json).forEach(fieldOf);
+  else throw bad("the value is no counter, set or map", "an integer, a list or an object");
 }
 
 function objectOf(json: unknown, name: string): Readonly<Record<string, unknown>> {

@@ -9,6 +9,7 @@
  * - The key expires with its longest-lived part. Parts do not expire individually.
  */
 import { EMPTY_BYTES, utf8 } from "../base/bytes.ts";
+import { isInitial } from "./initial-parts.ts";
 import { compareLww, newestFirst } from "./lww.ts";
 import { addMembers } from "./member-runs.ts";
 import { SettledTotals } from "./memos.ts";
@@ -142,8 +143,12 @@ function textOf({ part }: PlacedPart): string {
 
 export function countOf(parts: readonly PlacedPart[], settled: SettledTotals): number {
   let sum = 0;
-  for (const { actor, part } of parts)
-    if (part.type === "count") sum += part.total - settled.of(actor, part).settled;
+  const initial = newestOf(parts.filter(isInitial));
+  for (const placed of parts) {
+    const { actor, part } = placed;
+    if (part.type !== "count" || (isInitial(placed) && placed !== initial)) continue;
+    sum += part.total - settled.of(actor, part).settled;
+  }
   // The sum can leave the safe range only through concurrent increments, so it is clamped.
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(sum, Number.MAX_SAFE_INTEGER));
 }

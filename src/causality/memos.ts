@@ -8,6 +8,7 @@
  * so the newest record includes all earlier ones.
  */
 import { type Actor, dotText } from "./actor.ts";
+import { isInitial } from "./initial-parts.ts";
 import {
   type CountPart,
   type Memo,
@@ -56,8 +57,10 @@ export function joinMemos(
   };
   for (const { memo } of memos)
     for (const { field, at, counts } of memo) for (const count of counts) take(field, at, count);
+  // No node continues the total of an initial part.
   for (const { actor, counter, part } of lost)
-    if (part.type === "count") take(part.field, hlc, { actor, counter, amount: part.total });
+    if (part.type === "count" && !isInitial({ actor }))
+      take(part.field, hlc, { actor, counter, amount: part.total });
   return inByteOrder(fields.keys()).map((field) => {
     const { at, counts } = fields.get(field)!;
     return { field, at, counts: [...counts.values()].sort((a, b) => (a.actor < b.actor ? -1 : 1)) };

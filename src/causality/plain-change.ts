@@ -31,6 +31,7 @@ export function changedJson(
   before: Uint8Array | undefined,
   change: Change,
 ): Uint8Array | undefined {
+  if (change[0]?.word === "replace") return utf8(change[0].json);
   let whole = before === undefined ? undefined : parsed(before);
   for (const step of change)
     whole = step.field === WHOLE_KEY ? changed(whole, step) : withField(whole, step);
@@ -74,6 +75,7 @@ function withField(whole: unknown, step: ChangeStep): unknown {
 function changed(value: unknown, step: ChangeStep): unknown {
   switch (step.word) {
     case "set":
+    case "replace":
       return JSON.parse(step.json);
     case "increment": {
       const count = value === undefined ? 0 : plain(value);

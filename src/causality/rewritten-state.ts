@@ -9,6 +9,7 @@
 import type { Actor } from "./actor.ts";
 import { boundEntries } from "./bound-entries.ts";
 import { countOf, newestOf, shownParts, shownValues } from "./fold.ts";
+import { initialActorOf, isInitial } from "./initial-parts.ts";
 import { SettledTotals, memoOfReplaced } from "./memos.ts";
 import { type Part, encodeMemo, encodePart } from "./parts.ts";
 import { type Payload, plainValue, tombstone } from "./payload.ts";
@@ -25,9 +26,10 @@ import { type DottedValue, merge } from "./siblings.ts";
  */
 export function rewritten(held: Record, saved: Record, actor: Actor, tick: () => number): Record {
   const values: DottedValue<Payload>[] = [];
-  const add = (payloadAt: (counter: number) => Payload): void => {
+  const initial: DottedValue<Payload>[] = [];
+  const add = (payloadAt: (counter: number) => Payload, to = values): void => {
     const counter = tick();
-    values.push({ counter, payload: { ...payloadAt(counter), hlc: counter } });
+    to.push({ counter, payload: { ...payloadAt(counter), hlc: counter } });
   };
   // A concurrent increment, or a later backup, continues the old total of a replica; the memo subtracts that total.
   const replaced = merge(held, saved);
@@ -39,29 +41,41 @@ export function rewritten(held: Record, saved: Record, actor: Actor, tick: () =>
     const { isMerged, expiresAtMs } = payload;
     if (isMerged !== true) add(() => payload);
     else
-      for (const part of foldedParts(saved))
-        add((since) => {
-          const value = encodePart(part.type === "count" ? { ...part, since } : part);
-          return { ...plainValue(since, value), piece: "part", expiresAtMs };
-        });
+      for (const own of fieldsOf(saved)) {
+        const to = own.parts.every(isInitial) ? initial : values;
+        for (const part of own.folded) add((since) => partPayload(part, since, expiresAtMs), to);
+      }
   }
   const vector = replaced.map((entry) => ({ ...entry, values: [] }));
-  return boundEntries(withEntry(vector, actor, values));
+  // The vector names the actor itself in any case, which shows that this cluster has written the key.
+  const own = { actor, counterMax: values.at(-1)?.counter ?? tick(), values };
+  const state = merge(vector, [own]);
+  return boundEntries(
+    initial.length === 0 ? state : withEntry(state, initialActorOf(actor), initial),
+  );
 }
 
-/** One part for each counter, register and member of the CRDT. */
-function foldedParts(record: Record): readonly Part[] {
+function partPayload(part: Part, since: number, expiresAtMs: number): Payload {
+  const value = encodePart(part.type === "count" ? { ...part, since } : part);
+  return { ...plainValue(since, value), piece: "part", expiresAtMs };
+}
+
+/** The visible parts of each field of the CRDT, and what they fold to. */
+function fieldsOf(record: Record): { parts: readonly PlacedPart[]; folded: readonly Part[] }[] {
   const { parts, memos } = piecesOf(record);
   const settled = new SettledTotals(memos);
   const fields = Map.groupBy(shownParts(parts), ({ part }) => part.field);
-  return [...fields.values()].flatMap((own): readonly Part[] => {
-    const { part } = newestOf(own)!; // a group is never empty
-    if (part.type === "latest") return [part];
-    if (part.type === "member") return distinctMembers(own);
-    return [
-      { ...part, type: "count", since: 0, total: countOf(own, settled), settledTo: 0, settled: 0 },
-    ];
-  });
+  return Array.from(fields.values(), (own) => ({ parts: own, folded: foldedParts(own, settled) }));
+}
+
+/** One part for a counter or a register, and one for each member of a set. */
+function foldedParts(own: readonly PlacedPart[], settled: SettledTotals): readonly Part[] {
+  const { part } = newestOf(own)!; // a group is never empty
+  if (part.type === "latest") return [part];
+  if (part.type === "member") return distinctMembers(own);
+  return [
+    { ...part, type: "count", since: 0, total: countOf(own, settled), settledTo: 0, settled: 0 },
+  ];
 }
 
 function distinctMembers(members: readonly PlacedPart[]): readonly Part[] {

@@ -340,6 +340,7 @@ export class Bucket<Value, Input = Value> {
       key,
       this.#callOptions(options, "download"),
     );
+    this.#writes.isStrong ||= begun.headers.has("X-Fencing-Token");
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
       this.#contexts.read(key, entry.context, entry.kind === "absent");
@@ -352,7 +353,10 @@ export class Bucket<Value, Input = Value> {
     return { key, stream, sizeBytes, ...facts };
   }
 
-  /** Deletes a key. An absent key is no error. */
+  /**
+   * Deletes a key, whoever has written it last. An absent key is no error. In a strong bucket it fails if the key has
+   * changed since this handle read it.
+   */
   delete(key: string, options: WriteOptions = {}): Promise<Written> {
     return this.#inTurn(key, (turn) =>
       this.#writes.send(key, this.#callOptions(options, "delete"), undefined, turn),
@@ -616,9 +620,10 @@ export class Bucket<Value, Input = Value> {
         if (options.writeBack !== false) return await write();
       } catch (thrown) {
         // A follower and a full bucket serve reads; the siblings are resolved where or when a write is taken. Siblings
-        // that expire within a second are left to that.
+        // that expire within a second are left to that. A CRDT among them is not turned into a plain value.
         if (!(
-          thrown instanceof HutchError && /^(?:read-only|quota-exceeded|bad-ttl)$/.test(thrown.code)
+          thrown instanceof HutchError &&
+          /^(?:read-only|quota-exceeded|bad-ttl|wrong-type)$/.test(thrown.code)
         ))
           throw thrown;
       }

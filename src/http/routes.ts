@@ -17,6 +17,7 @@ import {
   IMPORT_HEADERS,
   PATCH_HEADERS,
   READ_HEADERS,
+  PUT_HEADERS,
   WRITE_HEADERS,
 } from "./request/header-schema.ts";
 import {
@@ -109,8 +110,10 @@ const ONE_KEY = [
     summary: "Write a key",
     summary64: "Write a key given in base64url",
     ...WRITE,
+    headers: PUT_HEADERS,
     body: VALUE_BODY,
     answers: PUT_ANSWERS,
+    problems: [...WRITE_PROBLEMS, "wrong-type"],
     handle: writeKey,
   },
   {
@@ -155,6 +158,7 @@ const keyRoutes: readonly Route[] = [
     path: "/v1/kv/{bucket}",
     summary: "Write a value under a generated key",
     ...WRITE,
+    headers: PUT_HEADERS,
     data: KEY_WRITE,
     parameters: z.object({
       prefix: z.string().optional().describe("the text that the key begins with"),

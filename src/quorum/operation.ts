@@ -172,6 +172,8 @@ export interface WriteRequest extends ReadRequest {
   readonly idempotencyKey: string;
   /** The client has just generated `idempotencyKey`, and has not sent it before. Only a hint: a proxy may repeat it. */
   readonly isFirstAttempt?: boolean;
+  /** A put may turn a live CRDT into a plain value. */
+  readonly replacesCrdt?: boolean;
   /** A Redis command that has not waited, and is turned back if its value is large (`large-rewrite.ts`). */
   readonly isOnlyForSmall?: boolean;
   /** A Redis command that may not enlarge its value, because its bucket is above the quota. */
@@ -209,6 +211,7 @@ export function emptyWrite(
     condition: NO_CONDITION,
     idempotencyKey: "",
     isFirstAttempt: false,
+    replacesCrdt: false,
     isOnlyForSmall: false,
     isContextUnused: false,
     consistency,

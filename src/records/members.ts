@@ -2,6 +2,7 @@
  * Reads the members of a record from its JSON. A record is one of these:
  *
  *   {"key":"a","value":"1","contentType":"text/plain","meta":{"by":"ann"},"ttl":60}     to be written
+ *   {"key":"a","value":{"tea":1},"crdt":true}                                           to be written as a CRDT
  *   {"key":"a","patch":{"increment":1}}                                                 to be changed
  *   {"key":"a","record":{"v":1,"entries":[...]}}                                        exported, to be merged
  *   {"key":"a","etag":"\"1\"","size":1,"siblings":1,"context":"...","value":"1", ...}   a line of a listing
@@ -37,6 +38,10 @@ export type Members = {
   patch?: string;
   /** `*`, or the ETags of the versions that the write may replace. */
   ifMatch?: string;
+  /** The value is written as a CRDT. */
+  crdt?: boolean;
+  /** The value is a plain one, and may replace a CRDT. */
+  replaceCrdt?: boolean;
 };
 
 /** The other members of a listing, which are not needed to write the key again. */
@@ -78,6 +83,10 @@ export function* memberSteps(json: string): Steps<Members> {
     throw refusal("bad-request", `"${lost}" cannot change the record of an export; remove it`);
   if ("record" in members && "ifMatch" in members)
     throw refusal("bad-request", '"ifMatch" needs a value or a patch, not the record of an export');
+  if (members.replaceCrdt === true && members.crdt === true)
+    throw refusal("bad-request", '"crdt" and "replaceCrdt" contradict each other; remove one');
+  if ((members.crdt === true || members.replaceCrdt === true) && !hasValue)
+    throw refusal("bad-request", '"crdt" and "replaceCrdt" need a value');
   if (isListed && !hasValue) throw refusal("bad-request", whyNoValue(texts.get("siblings")));
   return members;
 }
@@ -106,6 +115,13 @@ export function onOneLine(row: Row): Row {
   }
 }
 
+/** The same record, with its value marked as a CRDT. Any other record, or a faulty one, stays as it is. */
+export function asCrdt(row: Row): Row {
+  const members = attempt(HutchError, () => readMembers(row.json));
+  if ((members?.value ?? members?.valueB64) === undefined) return row;
+  return { ...row, json: JSON.stringify({ ...members, crdt: true }) };
+}
+
 function whyNoValue(siblings: string | undefined): string {
   return siblings?.startsWith("[") === true
     ? "the key has several values, which only an export keeps"
@@ -130,6 +146,15 @@ function take(members: Members, name: string, text: string, string: string | und
       if (string === undefined)
         throw refusal("bad-request", `"${name}" is ${text.slice(0, SHOWN_MAX)}: want a text`);
       members[name] = string;
+      return true;
+    case "crdt":
+    case "replaceCrdt":
+      if (text !== "true" && text !== "false")
+        throw refusal(
+          "bad-request",
+          `"${name}" is ${text.slice(0, SHOWN_MAX)}: want true or false`,
+        );
+      members[name] = text === "true";
       return true;
     case "meta":
       members.meta = metaOf(string ?? text);

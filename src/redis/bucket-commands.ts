@@ -558,6 +558,8 @@ export class BucketCommands {
     request.condition = condition;
     request.isOnlyForSmall = isOnlyForSmall;
     request.isContextUnused = condition === NO_CONDITION;
+    // `SET` replaces a value of any type.
+    request.replacesCrdt = condition === NO_CONDITION;
     if (this.#isQuotaWaived) request.isQuotaWaived = true;
     const written = this.#reads.write(() => this.world.store.keys.write(this.bucket, key, request));
     if (condition.kind !== "command") this.caller.addCost?.(costOfBytes(value.length));

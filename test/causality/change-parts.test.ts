@@ -222,7 +222,7 @@ describe("changeParts", () => {
     const plain: Payload = { ...tombstone(1), isTombstone: false };
     const put: Record = [{ actor: B, counterMax: 1, values: [{ counter: 1, payload: plain }] }];
     const refused = (record: Record) => () => change(record, { increment: 1 });
-    expect(refused(put)).toThrow("DELETE it first");
+    expect(refused(put)).toThrow('{"replace":VALUE}');
     expect(refused(merge(put, change([], { increment: 1 })))).toThrow("GET shows both");
   });
 

@@ -53,7 +53,7 @@ test("options go with it: a time to live, a condition, a context that names what
 test("a PUT of the same handle replaces the value that the change has shown", async () => {
   const bucket = client.bucket<unknown>("both");
   await bucket.patch("k", { increment: 1 });
-  await bucket.put("k", "whole");
+  await bucket.put("k", "whole", { replaceCrdt: true });
   expect(await bucket.get("k")).toBe("whole");
   await expect(bucket.patch("k", { increment: 1 })).rejects.toMatchObject({ code: "wrong-type" });
   await expect(bucket.patch("k", { increment: 1 })).rejects.not.toBeInstanceOf(SiblingsError);

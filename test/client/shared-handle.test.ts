@@ -48,10 +48,10 @@ describe.each(["ordinary", "strong", "cache"])("in the bucket %s", (name) => {
     return [ends, values.sort()];
   }
 
-  /** An ordinary bucket keeps both writes, and the others refuse the second. A cache takes any delete. */
+  /** An ordinary bucket keeps both writes, and the others refuse the second. Only a strong one refuses a delete. */
   function conflict(first: string, second: string | undefined): unknown {
+    if (name !== "strong" && second === undefined) return [Array(2).fill("done"), [undefined]];
     if (name === "ordinary") return [Array(2).fill("done"), [first, second]];
-    if (name === "cache" && second === undefined) return [Array(2).fill("done"), [undefined]];
     return [["done", "precondition-failed"], [first]];
   }
 

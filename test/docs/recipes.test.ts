@@ -217,8 +217,7 @@ describe("the four mistakes happen, and their remedies work", () => {
     const carts = client.bucket("carts");
     const add = () => carts.patch("c", { increment: { tea: 1 } });
     await add();
-    await carts.put("c", {});
-    expect((await add().catch((error) => error)).status).toBe(409);
+    expect((await carts.put("c", {}).catch((error) => error)).status).toBe(409);
     await carts.delete("c");
     expect(await add()).toEqual({ tea: 1 });
   });

@@ -8,6 +8,7 @@
  */
 
 import { ABSENCES } from "./absence-bugs.ts";
+import { WHOLE_VALUE_BUGS } from "./whole-value-bugs.ts";
 import { CLIENT } from "./client-bugs.ts";
 import { FULL_DISK_BUGS } from "./full-disk-bugs.ts";
 import { HINT_ACCOUNT_BUGS } from "./hint-account-bugs.ts";
@@ -816,6 +817,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...TOUCH,
   ...TRIMMING,
   ...BLOB_BUGS,
+  ...WHOLE_VALUE_BUGS,
   ...STAGES,
   ...CLIENT,
 ];

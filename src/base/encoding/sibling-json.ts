@@ -13,6 +13,8 @@ export interface SiblingJson {
   /** Replaces a large value, which has to be fetched separately. */
   readonly large?: boolean;
   readonly size?: number;
-  /** True for a CRDT, which `PATCH` changes. */
+  /** True for a CRDT among siblings. */
   readonly merged?: boolean;
+  /** True for a CRDT that is the only value of its key. */
+  readonly crdt?: boolean;
 }

@@ -45,6 +45,7 @@ export const KEY_COMMANDS: Commands = {
       .option("--file <FILE>", "take the value from a file")
       .option("--ttl <TIME>", "time to live: 60s, 5m, 2h, 7d, or keep")
       .option("--content-type <TYPE>", "media type (default: from the name of --file)")
+      .option("--replace-crdt", "turn a CRDT into a plain value")
       .addOption(consistencyOption())
       .addOption(contextOption())
       .addOption(jsonOption())
@@ -59,7 +60,7 @@ export const KEY_COMMANDS: Commands = {
     clientCommand(program, "patch <BUCKET/KEY> <CHANGE>", "update a counter, a set or a map")
       .description(
         "Updates a counter, set or map (a CRDT) and prints the result. Concurrent updates " +
-          "merge. CHANGE is JSON with increment, add, remove, set or delete.",
+          "merge. CHANGE is JSON with increment, add, remove, set or delete, or with replace and a whole value.",
       )
       .option("--ttl <TIME>", "minimum time to live: 60s, 5m, 2h, 7d")
       .addOption(consistencyOption())
@@ -68,6 +69,7 @@ export const KEY_COMMANDS: Commands = {
         `hutch patch hits/home '{"increment":1}'`,
         `hutch patch cart/7 '{"increment":{"tea":2},"delete":["milk"]}'`,
         `hutch patch tags/home '{"add":["new"],"remove":["old"]}'`,
+        `hutch patch cart/7 '{"replace":{"tea":1}}'`,
       )
       .does(async () => (await import("../keys/keys.ts")).patchKey),
 
@@ -216,6 +218,7 @@ export const KEY_COMMANDS: Commands = {
       )
       .option("--key <FIELD>", "the field with the key: id, user.id or user,day")
       .option("--expiry-field <FIELD>", "the field with the expiry")
+      .option("--crdt", "write each value as a CRDT")
       .option("--as-files", "store any folder file by file")
       .option("--database <NUMBER>", "the database of a Redis dump (default: 0)")
       .addOption(

@@ -178,6 +178,7 @@ async function exportTable(
   await target.write(utf8(table.heading));
   let count = 0;
   let largeCount = 0;
+  let crdtCount = 0;
   let cursor: string | undefined;
   do {
     const page = await withRetries(() =>
@@ -188,11 +189,17 @@ async function exportTable(
     const whole = page.keys.filter(({ large }) => large !== true);
     await target.write(utf8(whole.map((listed) => table.row(listed)).join("")));
     count += whole.length;
+    crdtCount += whole.filter(({ crdt }) => crdt === true).length;
     largeCount += page.keys.length - whole.length;
     show(count + largeCount);
     cursor = page.complete ? undefined : page.cursor;
   } while (cursor !== undefined);
   tellLeftOut(largeCount);
+  if (crdtCount > 0)
+    note(
+      `hutch: warning: the table has ${counted(crdtCount, "CRDT")} as plain JSON; ` +
+        "import it with --crdt, or export NDJSON, which keeps them",
+    );
   if (table.movedCount > 0)
     note(
       `cells in base64, as a spreadsheet would run them: ${table.movedCount}; --plain-cells writes them as they are`,

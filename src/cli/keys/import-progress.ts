@@ -61,6 +61,7 @@ export async function bookmarkOf(
     escapeTwice && "twice",
     expiryField,
     quoting,
+    options["crdt"] && "crdt",
   ].filter(Boolean);
   const way = [format, mode, encoding, skipColumns, key, ...further].join(" ");
   const { path, size, ctimeMs } = fingerprint;

@@ -15,7 +15,7 @@ import { QUOTINGS } from "../../records/cells.ts";
 import { isStillEscaped } from "../../records/escaped-rows.ts";
 import { decodedKey, failedKey } from "../../records/failed-key.ts";
 import { LeftOut } from "../../records/left-out.ts";
-import { isConsulRecord, onOneLine, readMembers } from "../../records/members.ts";
+import { asCrdt, isConsulRecord, onOneLine, readMembers } from "../../records/members.ts";
 import type { RowOptions } from "../../records/read-rows.ts";
 import type { Row } from "../../records/row.ts";
 import { SeenKeys } from "../../records/seen-keys.ts";
@@ -76,7 +76,7 @@ export async function importFile(bucket: string, file: string, options: Options)
   const sink = new ImportSink(nodes.given, bucket, modeOf(options), source, bookmark, place);
   try {
     await new Pipeline(nodes, sink)
-      .run(linesFrom(source.rows(reading), place, modeOf(options) !== "write"))
+      .run(linesFrom(source.rows(reading), place, options))
       .finally(() => sink.stop());
   } catch (error) {
     if (sink.hasIncrements && !bookmark.isKept)
@@ -175,15 +175,17 @@ interface ImportLine extends Line {
 async function* linesFrom(
   batches: AsyncIterable<readonly Row[]>,
   place: Place,
-  isMerging: boolean,
+  options: Options,
 ): AsyncGenerator<readonly ImportLine[]> {
+  const isMerging = modeOf(options) !== "write";
   const done = new Set(place.done);
   let count = 0;
   for await (const rows of batches)
     yield rows.flatMap((read) => {
       const record = count++;
       if (isBefore(place, read, record) || done.has(record)) return [];
-      const row = onOneLine(read);
+      // An older node would ignore a parameter of the request, whereas it refuses an unknown field.
+      const row = onOneLine(options["crdt"] === true ? asCrdt(read) : read);
       const { json, refusal } = row;
       const [, key = keyOf(row), content] = PLAIN_START.exec(json) ?? [];
       const isIncrement = content === undefined && INCREMENT.test(json);

@@ -123,6 +123,7 @@ export async function putKey(
   const write = {
     ...writeOptions(options),
     contentType: textOption(options, "contentType") ?? contentType,
+    replaceCrdt: options["replaceCrdt"] === true,
   };
   if (source instanceof Uint8Array)
     return showWritten(await client.put(bucket, key, source, write), options);

@@ -5,6 +5,7 @@
  *   get k            -> the context of the read is kept
  *   put k            -> is sent with it, and the response's context replaces it, so a chain of writes stays one
  *   put k, not read  -> is sent without a context, and none is kept
+ *   delete k         -> is sent without a context, except in a strong bucket
  *
  * A write that waits for an earlier one continues from that write's context only if both follow the
  * same single read, or no read. Otherwise they may be two read-modify-writes, which have to conflict:

@@ -23,7 +23,7 @@ import { type WaitingWrite, sendChain, waitingWrites } from "./write-chain.ts";
 type Body = WireRequest["body"] | Promise<WireRequest["body"]>;
 
 export class KeyWrites {
-  /** A read has shown a fencing token. */
+  /** A response has shown a fencing token. */
   isStrong = false;
   readonly #bucket: string;
   readonly #calls: Calls;
@@ -91,7 +91,9 @@ export class KeyWrites {
     chain?: Chain,
   ): Promise<Written> {
     const [calls, contexts] = [this.#calls, this.#contexts];
-    const [remembered, since] = [contexts.get(key), contexts.writeCount];
+    const [known, since] = [contexts.get(key), contexts.writeCount];
+    // With a stale context, a delete would succeed and leave the newer value. Only a strong bucket refuses it.
+    const remembered = value !== undefined || this.isStrong ? known : "";
     const body = await value;
     const isPlain = !options.ifMatch && !options.ifNoneMatch;
     const isOwn = options.context === undefined && chain !== undefined;
@@ -129,7 +131,10 @@ export class KeyWrites {
       if (!isOwn || context === "" || !isPlain || !isRefused(thrown)) throw thrown;
       written = await send(this.#insteadOfContext(thrown as RequestError, key, body, chain));
     }
-    if (chain) contexts.written(key, written.context, context !== "", chain);
+    this.isStrong ||= written.fencingToken > 0;
+    // The next put has to replace the tombstone, also in a bucket that keeps blind puts as siblings.
+    const isKept = context !== "" || (isOwn && known !== remembered);
+    if (chain) contexts.written(key, written.context, isKept, chain);
     else if (context !== "") contexts.set(key, written.context);
     return written;
   }
@@ -152,7 +157,7 @@ export class KeyWrites {
 
   /**
    * A remembered context has refused a write. An entry of a cache may vanish at any time, so a cache then still takes a
-   * delete, and a put of a key that is absent. So does a strong key that was read as absent and has no version again,
+   * put of a key that is absent. So does a strong key that was read as absent and has no version again,
    * because its tombstone was collected. Any other write would lose an update, and its error says what to do.
    */
   #insteadOfContext(
@@ -163,7 +168,6 @@ export class KeyWrites {
   ): HeaderFields {
     const isCache = !this.isStrong && !refusal.data["fencingToken"];
     const isRepeatable = !isOutgoing(body) || body.isRepeatable;
-    if (isCache && body === undefined) return { "X-Causal-Context": "" };
     if ((isCache || chain.wasAbsent) && isRepeatable && refusal.context === "")
       return { "X-Causal-Context": "", "If-None-Match": "*" };
     throw new RequestError(
@@ -203,5 +207,8 @@ export class KeyWrites {
 /** Increments and additions without a condition give the same value in any order. */
 export function commutes(change: Patch, { ifMatch, ifNoneMatch }: PatchOptions): boolean {
   // A JavaScript caller may pass anything, which the node refuses.
-  return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
+  return (
+    !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete) &&
+    change?.replace === undefined
+  );
 }

@@ -13,7 +13,13 @@ export type PatchOf<Value, Change> = {
   readonly [Op in keyof Change]: Op extends keyof Patch ? Argument<Value, Op, Change[Op]> : never;
 };
 
-type Argument<Value, Op, Given> = Given extends readonly (infer Name)[]
+type Argument<Value, Op, Given> = Op extends "replace"
+  ? unknown extends Value
+    ? unknown
+    : DeepReadonly<Value>
+  : Operands<Value, Op, Given>;
+
+type Operands<Value, Op, Given> = Given extends readonly (infer Name)[]
   ? Op extends "delete"
     ? string extends Name
       ? unknown

@@ -76,7 +76,7 @@ export interface GetOrSetOptions
 export interface WriteOptions extends CallOptions {
   /**
    * The causal context: the write replaces exactly the versions that it covers, and none for "".
-   * Default: the context of this handle's last read of the key.
+   * Default: the context of this handle's last read of the key; for a delete, only in a strong bucket.
    */
   readonly context?: string | undefined;
   /** Seconds, or `60s`, `5m`, `2h`, `7d`, or `keep`. */
@@ -91,6 +91,8 @@ export interface WriteOptions extends CallOptions {
   /** An etag or `*`; in an ordinary bucket, a failover may let two writes pass. */
   readonly ifMatch?: string | undefined;
   readonly ifNoneMatch?: string | undefined;
+  /** The value may replace a CRDT, after which no `patch` can change the key. Default: such a write fails. */
+  readonly replaceCrdt?: boolean | undefined;
   /** Makes a write safe to retry across processes. Default: a new one for each call. */
   readonly idempotencyKey?: string | undefined;
 }
@@ -191,7 +193,13 @@ export interface UpdateOptions<Value, Input>
     ReadOptions<Value, Input>,
     Pick<
       WriteOptions,
-      "ttl" | "expiresAt" | "metadata" | "contentType" | "contentEncoding" | "idempotencyKey"
+      | "ttl"
+      | "expiresAt"
+      | "metadata"
+      | "contentType"
+      | "contentEncoding"
+      | "idempotencyKey"
+      | "replaceCrdt"
     > {
   /** With "", the condition alone identifies the replaced version. Not for buckets with `"blindPut":"sibling"`. */
   readonly context?: "" | undefined;
@@ -218,12 +226,14 @@ export interface Patch {
   readonly add?: readonly Member[] | Readonly<Record<string, readonly Member[]>>;
   /** Integers. A second call counts again, but the retries within one call count once. */
   readonly increment?: number | Readonly<Record<string, number>>;
+  /** The whole value, which becomes a CRDT even if the key holds a plain value. It stands alone. */
+  readonly replace?: number | object;
 }
 
 /** As for a write. An existing key lives at least this long. */
 export interface PatchOptions extends Omit<
   WriteOptions,
-  "context" | "metadata" | "contentType" | "contentEncoding"
+  "context" | "metadata" | "contentType" | "contentEncoding" | "replaceCrdt"
 > {
   /** Removes members and fields only as far as this context covers them. Default: all current ones. */
   readonly context?: string | undefined;
@@ -262,6 +272,8 @@ export interface ListedKey {
   readonly sizeBytes: number;
   readonly expiresAt: string | undefined;
   readonly siblingCount: number;
+  /** Set by `entries` for a CRDT, whose copy is written with `patch(key, { replace })`. */
+  readonly isCrdt?: true;
 }
 
 /** Such as the `resolve` of a `Promise<void>`. The second signature keeps it out of the inference of parameters. */
@@ -304,7 +316,12 @@ export interface ListedPage {
 
 export type BatchOperation<Input> =
   | { readonly op: "get"; readonly key: string }
-  | (BatchWrite & { readonly op: "put"; readonly value: Input; readonly ttl?: number })
+  | (BatchWrite & {
+      readonly op: "put";
+      readonly value: Input;
+      readonly ttl?: number;
+      readonly replaceCrdt?: boolean;
+    })
   /** Its result is the value after the change, or `written` where nothing is left. */
   | (BatchWrite & { readonly op: "patch"; readonly patch: Patch; readonly ttl?: number })
   | (BatchWrite & { readonly op: "delete" });

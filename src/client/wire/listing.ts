@@ -85,7 +85,7 @@ function groupOf(prefix: string | { readonly prefixB64: string } | null): string
   throw unreadable("it names a group that is none");
 }
 
-function listedKey({ key, keyB64, etag, size, expiresAt, siblings }: ListedJson): ListedKey {
+function listedKey({ key, keyB64, etag, size, expiresAt, siblings, crdt }: ListedJson): ListedKey {
   return {
     key: key ?? keyB64 ?? "",
     keyBytes: keyB64 === undefined ? undefined : bytesOfBase64url(keyB64),
@@ -93,6 +93,7 @@ function listedKey({ key, keyB64, etag, size, expiresAt, siblings }: ListedJson)
     sizeBytes: size,
     expiresAt: expiresAt ?? undefined,
     siblingCount: typeof siblings === "number" ? siblings : siblings.length,
+    ...(crdt && { isCrdt: true }),
   };
 }
 

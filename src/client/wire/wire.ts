@@ -120,6 +120,7 @@ export function writeHeaders(options: WriteOptions): HeaderFields {
     "Content-Type": options.contentType,
     "Content-Encoding": options.contentEncoding,
     "Idempotency-Key": options.idempotencyKey,
+    "X-Replace-Crdt": options.replaceCrdt ? "true" : undefined,
   };
   for (const [name, given] of Object.entries(metadata ?? {})) {
     // HTTP drops the white space around a value, such as the line break at the end of a file.

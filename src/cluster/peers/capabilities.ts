@@ -6,6 +6,8 @@ export const CAPABILITIES = {
   writeFlags: 17,
   /** A node reads a lease, the response to a join and a question for sizes without their padding. */
   unpaddedMessages: 17,
+  /** A node applies the PATCH `replace`, and counts the initial parts of a counter once. */
+  wholeCrdts: 17,
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

@@ -35,6 +35,7 @@ export const FLAGS = {
   mayBeStored: 1 << 5,
   isOverQuota: 1 << 6,
   savedHlc: 1 << 7,
+  replacesCrdt: 1 << 8,
 } as const;
 const FLAGS_MAX = 2 ** Object.keys(FLAGS).length - 1;
 
@@ -50,7 +51,8 @@ export function flagsOf(message: CoordinateMessage): number {
     (message.mayBeStored ? FLAGS.mayBeStored : 0) |
     (request.isFirstAttempt ? FLAGS.isFirstAttempt : 0) |
     (request.isOnlyForSmall ? FLAGS.isOnlyForSmall : 0) |
-    (request.isOverQuota ? FLAGS.isOverQuota : 0)
+    (request.isOverQuota ? FLAGS.isOverQuota : 0) |
+    (request.replacesCrdt ? FLAGS.replacesCrdt : 0)
   );
 }
 
@@ -80,6 +82,7 @@ export function decodeCoordinate(reader: ByteReader): CoordinateMessage {
   const request = decodeWriteRequest(reader);
   request.isFirstAttempt = (flags & FLAGS.isFirstAttempt) !== 0;
   request.isOnlyForSmall = (flags & FLAGS.isOnlyForSmall) !== 0;
+  request.replacesCrdt = (flags & FLAGS.replacesCrdt) !== 0;
   if ((flags & FLAGS.isOverQuota) !== 0) request.isOverQuota = true;
   return {
     kind: "coordinate",

@@ -7,6 +7,7 @@
  *   isForCache                     a replication factor that no other bucket has
  *   forwarder                      an empty bucket name, and the forwarder before the real name
  *   a strong write, savedHlc       the body of a `strong` request, without a trace; its reply is such a body too
+ *   replacesCrdt                   nothing, because each put of that version replaces a CRDT
  *
  * A request is queued in the current form, because the version of its link may not be known yet. It is translated when
  * its batch leaves.
@@ -35,8 +36,10 @@ import { REPLY_CODES, decodeReply, encodeReply } from "./peer-codec-replies.ts";
 import { decodeWriteRequest, encodeWriteRequest } from "./peer-codec-write.ts";
 import type { CoordinateMessage, PeerReply, Sender } from "./peer-messages.ts";
 
-const EXPRESSED = FLAGS.forwarder | FLAGS.isForCache | FLAGS.isLastResort | FLAGS.isOverQuota;
-const EXPRESSED_IF_STRONG = FLAGS.savedHlc | FLAGS.isLastResort | FLAGS.isOverQuota;
+const EXPRESSED_IF_STRONG =
+  FLAGS.savedHlc | FLAGS.isLastResort | FLAGS.isOverQuota | FLAGS.replacesCrdt;
+const EXPRESSED =
+  FLAGS.forwarder | FLAGS.isForCache | FLAGS.isLastResort | FLAGS.isOverQuota | FLAGS.replacesCrdt;
 /** The write is decided correctly without these. The first two are lost only beside their neighbour in the table. */
 const ADVISORY = FLAGS.isFirstAttempt | FLAGS.isOnlyForSmall | FLAGS.mayBeStored;
 
@@ -167,6 +170,7 @@ function encodeRequestAs16(writer: ByteWriter, request: WriteRequest): void {
 
 function decodeRequestOf16(reader: ByteReader): WriteDraft {
   const request = decodeWriteRequest(reader);
+  request.replacesCrdt = true;
   if (request.condition.kind !== "command") return request;
   request.isOnlyForSmall = request.contentType === IF_SMALL_TYPE;
   if (request.contentType === OVER_QUOTA_TYPE) request.isOverQuota = true;

@@ -45,6 +45,7 @@ const KEY = {
 };
 const CONTEXT = about("The causal context. Send it with the next write of the key.", TEXT);
 const ETAG = about("The version of the key, quoted as in `ETag`.", TEXT);
+const CRDT = optional(about("The value is a CRDT, which `PATCH` changes.", TRUE));
 const VALUE = {
   contentType: optional(TEXT),
   contentEncoding: optional(TEXT),
@@ -113,7 +114,7 @@ export const KEY_SCHEMAS = {
     dot: about("The name of this version, for `?dot=`.", TEXT),
     hlc: about("The hybrid logical clock of the write.", TEXT),
     deleted: optional(about("The sibling is a tombstone, and has no value.", TRUE)),
-    merged: optional(about("The value is a CRDT, which `PATCH` changes.", TRUE)),
+    merged: CRDT,
     ...VALUE,
   }),
   Siblings: object({ context: CONTEXT, siblings: about("Newest first.", list(named("Sibling"))) }),
@@ -144,6 +145,7 @@ export const KEY_SCHEMAS = {
   ListedKey: object({
     ...KEY,
     ...VALUE,
+    crdt: CRDT,
     etag: ETAG,
     size: about("The size in bytes.", INTEGER),
     expiresAt: nullable(TIME),
@@ -156,7 +158,7 @@ export const KEY_SCHEMAS = {
   Listing: object({ keys: list(named("ListedKey")), prefixes: list(PREFIX), ...PAGE_END }),
   ListingLine: either(named("ListedKey"), object({ prefix: PREFIX }), object(PAGE_END)),
   BatchResult: either(
-    object({ status: status(200), etag: ETAG, context: CONTEXT, ...VALUE }),
+    object({ status: status(200), etag: ETAG, context: CONTEXT, ...VALUE, crdt: CRDT }),
     object({ status: status(204), etag: ETAG, context: CONTEXT }),
     object({ status: status(300), etag: ETAG, context: CONTEXT, siblings: list(named("Sibling")) }),
     object({

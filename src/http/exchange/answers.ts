@@ -159,6 +159,7 @@ const READ_HEADERS = [
   "X-Read-Repair",
   "X-Age",
   "X-Expires-In",
+  "X-Fencing-Token",
 ] as const;
 
 /**

@@ -9,7 +9,7 @@
  *   X-Timeout            timeout              Content-Type         content-type
  *   If-Match             if-match             Content-Encoding     content-encoding
  *   If-None-Match        if-none-match        Idempotency-Key      idempotency-key
- *   X-Max-Staleness      max-staleness
+ *   X-Max-Staleness      max-staleness        X-Replace-Crdt       replace-crdt
  *   If-Modified-Since, If-Unmodified-Since, X-Attempt          without a twin
  *
  * A header wins over its twin; a twin is then not looked at.
@@ -48,6 +48,7 @@ import {
 } from "../request/header-values.ts";
 import { DEFAULT_HTTP_LIMITS } from "../request/limits.ts";
 import { type Preconditions, singleCondition } from "../request/preconditions.ts";
+import { parseSwitch } from "../../base/text/spellings.ts";
 import { parseHttpDate } from "../../base/text/dates.ts";
 
 const META_PREFIX = "x-meta-";
@@ -112,11 +113,22 @@ function addOptions(exchange: Exchange, request: WriteDraft): void {
     const encoding = exchange.option("content-encoding", "content-encoding");
     request.contentEncoding = checkContentEncoding(encoding ?? "");
     request.meta = metadataOf(exchange);
+    request.replacesCrdt = replacesCrdtOf(exchange);
   }
   request.context = contextOf(exchange);
   request.condition = conditionOf(exchange);
   request.idempotencyKey = idempotencyKeyOf(exchange);
   if (request.idempotencyKey !== "") request.isFirstAttempt = exchange.head.isFirstAttempt;
+}
+
+function replacesCrdtOf(exchange: Exchange): boolean {
+  const text = exchange.option("x-replace-crdt", "replace-crdt") || "false";
+  const isOn = parseSwitch(text);
+  if (isOn !== undefined) return isOn;
+  throw new HutchError(
+    "bad-request",
+    `Cannot use X-Replace-Crdt "${text.slice(0, 32)}": want true or false`,
+  );
 }
 
 export function consistencyOf(exchange: Exchange, bucket: string): Consistency {

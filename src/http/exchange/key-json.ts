@@ -15,16 +15,18 @@ function siblingJson(sibling: Sibling): SiblingJson {
   return {
     ...name,
     ...(sibling.isMerged === true && { merged: true }),
-    ...valueMembers(sibling, true),
+    ...contentMembers(sibling, true),
   };
 }
 
-/**
- * A value with its metadata, in the JSON form that all routes use.
- *
- * @param hasMeta false omits the metadata member when it is empty
- */
-export function valueMembers(sibling: Sibling, hasMeta = sibling.meta.length > 0): SiblingJson {
+/** The only value of a key with its metadata, in the JSON form that all routes use, and that an import reads. */
+export function valueMembers(sibling: Sibling): SiblingJson {
+  const members = contentMembers(sibling, sibling.meta.length > 0);
+  return sibling.isMerged === true ? { crdt: true, ...members } : members;
+}
+
+/** @param hasMeta false omits the metadata member */
+function contentMembers(sibling: Sibling, hasMeta: boolean): SiblingJson {
   return {
     contentType: sibling.contentType || "application/octet-stream",
     ...(sibling.contentEncoding === "" ? {} : { contentEncoding: sibling.contentEncoding }),

@@ -74,6 +74,8 @@ export function answerRead(
   addCost(exchange, costOfState(result));
   const headers = readHeaders(exchange, bucketN, result);
   if (bounded !== undefined) Object.assign(headers, ageHeaders(bounded));
+  // It tells a client that its context is a condition, even for an absent key.
+  if (consistency.level === "STRONG") headers["X-Fencing-Token"] ??= "0";
   exchange.readHeaders = headers;
   const notModified = checkConditions(exchange, result, headers);
   if (notModified !== undefined) return notModified;

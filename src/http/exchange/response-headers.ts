@@ -18,9 +18,9 @@ export const RESPONSE_HEADERS = {
   ETag: "The version of the key, for `If-Match`, `If-None-Match` and `If-Range`.",
   "X-Causal-Context": "The versions that this response covers. Send it with the next write.",
   "X-Fencing-Token":
-    "In a strong bucket, a number that grows with each write of the key. Writes, `STRONG` reads of a value and " +
-    "HTTP 412 carry it. A resource that a lease protects should refuse a token below the highest one that it has " +
-    "seen.",
+    "In a strong bucket, a number that grows with each write of the key. Writes, `STRONG` reads and " +
+    "HTTP 412 carry it. It is 0 for a key without a version. A resource that a lease protects should refuse " +
+    "a token below the highest one that it has seen.",
   "X-Session":
     "The new session token, if a request for one key had one. Send it with the next request.",
   "X-Siblings": "The number of concurrent values, if there are several.",

@@ -80,6 +80,7 @@ const OPERATION = z.strictObject({
     .describe("a string; other JSON is stored unchanged, as `application/json`"),
   valueB64: z.string().optional().describe("base64url or base64, instead of `value`"),
   contentType: z.string().optional().describe("for a put"),
+  replaceCrdt: z.boolean().optional().describe("for a put: it may replace a CRDT"),
   patch: z.unknown().optional().describe("for a patch: the change"),
   context: z.string().optional(),
   ttl: z.union([z.number(), z.string()]).optional().describe("seconds, or a time such as `5m`"),
@@ -207,6 +208,8 @@ function operationOf(
   if (!isPut && ofPut.some((name) => input[name] !== undefined)) {
     throw new HutchError("bad-request", `"${input.op}" takes no value and no contentType`);
   }
+  if (input.replaceCrdt === true && !isPut)
+    throw new HutchError("bad-request", `"${input.op}" takes no replaceCrdt`);
   if (input.ttl !== undefined && !isPut && input.op !== "patch")
     throw new HutchError("bad-request", `"${input.op}" takes no ttl`);
   if ((input.op === "patch") !== (input.patch !== undefined))
@@ -223,6 +226,7 @@ function operationOf(
     context: checkContextLength(input.context ?? "", services.limits.contextBytesMax),
     expiry: expiryOf(exchange, input, defaultExpiry),
     condition: conditionOf(input),
+    replacesCrdt: input.replaceCrdt === true,
     idempotencyKey,
     isFirstAttempt: idempotencyKey !== "" && exchange.head.isFirstAttempt,
     session: sessionOf(exchange),

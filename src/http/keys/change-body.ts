@@ -1,6 +1,6 @@
 /** The body of a PATCH of a key: an update of a CRDT (`causality/change.ts`). */
 import { z } from "zod";
-import { utf8 } from "../../base/bytes.ts";
+import { utf8, utf8Text } from "../../base/bytes.ts";
 import { CHANGES_MAX, readChange } from "../../causality/change.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { readJsonText } from "../exchange/json-body.ts";
@@ -13,6 +13,7 @@ export const CHANGE_BODY = z.strictObject({
   remove: z.unknown().optional().describe("members to remove, in the same form"),
   set: z.unknown().optional().describe("values of some fields"),
   delete: z.unknown().optional().describe("names of fields"),
+  replace: z.unknown().optional().describe("the whole value, which becomes a CRDT; stands alone"),
 });
 
 /** A value of a field may be a document of its own. */
@@ -31,6 +32,11 @@ export async function receivedChange(exchange: Exchange, bytesMax: number): Prom
 /** The same for an update that is embedded in a larger text. */
 export function changeOf(text: string): Uint8Array {
   return changeBytes(parseJsonText(text, CHANGE_BOUNDS));
+}
+
+/** The update that writes a whole value as a CRDT. */
+export function replacementOf(value: Uint8Array): Uint8Array {
+  return changeBytes({ replace: parseJsonText(utf8Text(value) ?? "", CHANGE_BOUNDS) });
 }
 
 function changeBytes(json: unknown): Uint8Array {

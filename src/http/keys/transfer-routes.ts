@@ -61,7 +61,7 @@ import { ignoreIfGiven } from "../exchange/ignored.ts";
 import { checkBodyType } from "../exchange/json-body.ts";
 import { JSON_DEPTH_MAX, type JsonBounds, parseJsonSteps } from "../text/json-text.ts";
 import { expectStorable } from "../request/limits.ts";
-import { changeOf } from "./change-body.ts";
+import { changeOf, replacementOf } from "./change-body.ts";
 import { readExportedLine } from "./exported-line.ts";
 import { ImportIdempotency } from "./import-idempotency.ts";
 import { KeyLanes, PAGED_LINE_LENGTH_MAX } from "./key-lanes.ts";
@@ -394,19 +394,15 @@ class Import {
     const key = this.#keyOf(members);
     const { kv, limits, clock } = this.#exchange.services;
     const isChange = members.patch !== undefined;
-    if (isChange && (metadataOf(members.meta).length > 0 || members.contentEncoding))
-      throw new HutchError(
-        "bad-request",
-        'Cannot keep "meta" or "contentEncoding" with a patch; send them with a value',
-      );
-    const value = isChange ? changeOf(members.patch!) : bytesOf(members, "value", "bad-request");
+    const { kind, value } = contentOf(members);
     expectStorable(value, this.#properties, this.#bucket);
     const idempotencyKey = this.#idempotency.ofWrite(key);
     const request: WriteRequest = {
-      ...emptyWrite(isChange ? "patch" : "put", this.#consistency, this.#timeoutMs),
+      ...emptyWrite(kind, this.#consistency, this.#timeoutMs),
       value,
       idempotencyKey,
       condition: conditionOf(members),
+      replacesCrdt: members.replaceCrdt === true,
       contentType: checkContentType(members.contentType ?? ""),
       contentEncoding: checkContentEncoding(members.contentEncoding ?? ""),
       meta: checkMetadata(metadataOf(members.meta), limits.metadataBytesMax),
@@ -458,6 +454,19 @@ class Import {
     const detail = code === "internal" ? "The node's log has the cause" : messageOf(thrown);
     this.errors.push({ line, code, detail, ...failedKey(row, members) });
   }
+}
+
+function contentOf(members: Members): Pick<WriteRequest, "kind" | "value"> {
+  const { patch, crdt, meta, contentEncoding } = members;
+  if (patch === undefined && crdt !== true)
+    return { kind: "put", value: bytesOf(members, "value", "bad-request") };
+  if (metadataOf(meta).length > 0 || contentEncoding)
+    throw new HutchError(
+      "bad-request",
+      'Cannot keep "meta" or "contentEncoding" with a patch or a CRDT; send them with a plain value',
+    );
+  if (patch !== undefined) return { kind: "patch", value: changeOf(patch) };
+  return { kind: "patch", value: replacementOf(bytesOf(members, "value", "bad-request")) };
 }
 
 /** An import that cannot continue reports its progress. */

@@ -32,7 +32,7 @@ import {
   VALUE_BODY,
   WRITE_PROBLEMS,
 } from "../exchange/route-rows.ts";
-import { WRITE_HEADERS } from "../request/header-schema.ts";
+import { PUT_HEADERS, WRITE_HEADERS } from "../request/header-schema.ts";
 import { PATIENCE_SECONDS } from "../request/large-answers.ts";
 import { httpDate } from "../../base/text/dates.ts";
 import { removeKey, writeKey } from "./kv-routes.ts";
@@ -73,9 +73,10 @@ export const unstorageRoutes: readonly Route[] = [
     ...WRITTEN,
     data: KEY_WRITE,
     summary: "Write a value",
+    headers: PUT_HEADERS,
     body: VALUE_BODY,
     answers: PUT_ANSWERS,
-    problems: WRITE_PROBLEMS,
+    problems: [...WRITE_PROBLEMS, "wrong-type"],
     handle: putItem,
   },
   {

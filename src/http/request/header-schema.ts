@@ -112,6 +112,14 @@ export const WRITE_HEADERS = z.object({
   ),
 });
 
+/** The request headers of a PUT. */
+export const PUT_HEADERS = WRITE_HEADERS.extend({
+  "x-replace-crdt": optionalText(
+    "`true` lets the value replace a CRDT, after which no PATCH can change the key. Without it, such a PUT is " +
+      "HTTP 409.",
+  ),
+});
+
 /** The request headers of a PATCH. */
 export const PATCH_HEADERS = WRITE_HEADERS.omit({ "content-type": true, "content-encoding": true });
 

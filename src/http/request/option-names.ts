@@ -16,6 +16,7 @@ export const OPTION_HEADERS = {
   ttl: "x-ttl",
   "expires-at": "x-expires-at",
   "idempotency-key": "idempotency-key",
+  "replace-crdt": "x-replace-crdt",
   "if-match": "if-match",
   "if-none-match": "if-none-match",
   "if-unmodified-since": "if-unmodified-since",

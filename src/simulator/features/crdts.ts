@@ -49,7 +49,8 @@ export class Crdts implements WorkloadRun {
     this.#client = LedgerClient.of(stage, part, "merged values");
     this.#part = part;
     this.findings = this.#client.findings;
-    this.#carts = new MergingClients(this.#client.caller, this.#client.prng.fork("carts"));
+    const { caller, prng } = this.#client;
+    this.#carts = new MergingClients(caller, prng.fork("carts"), !stage.plan.olderNodes?.length);
   }
 
   run(): Promise<unknown> {

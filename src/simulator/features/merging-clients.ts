@@ -4,6 +4,7 @@
  *
  *   counts     the n-th increment of a count adds 4^n, so the digits of the sum in base 4 tell how often each counted
  *   members    every add brings a member of its own
+ *   replace    removes everything, and brings one digit of a count
  *
  * A request without a response is retried under its `Idempotency-Key`, and so is an occasional one that had a response.
  * The bucket is strict, so any two quorums intersect. At rest:
@@ -91,12 +92,15 @@ interface Shown {
 export class MergingClients {
   readonly #world: ClientWorld;
   readonly #prng: Prng;
+  readonly #mayReplace: boolean;
   readonly #carts: Cart[] = [];
   readonly #open: Cart[] = [];
   #requests = 0;
   #isOver = false;
 
-  constructor(world: ClientWorld, prng: Prng) {
+  /** @param mayReplace false while a member runs the previous release */
+  constructor(world: ClientWorld, prng: Prng, mayReplace = true) {
+    this.#mayReplace = mayReplace;
     this.#world = world;
     this.#prng = prng;
   }
@@ -202,10 +206,13 @@ export class MergingClients {
     const increment = { [field]: 4 ** digit };
     if (!this.#prng.chance(0.05)) return this.#send(cart, item, { increment }, "", nodes);
     // It begins anew, with what it brings itself.
-    const isAbout = (other: Item): boolean => other.digit !== digit && other.field === field;
+    const isWhole = this.#mayReplace && digit % 2 === 1;
+    const isAbout = (other: Item): boolean =>
+      other.field === field ? other.digit !== digit : isWhole;
     const both = Object.assign(item, { isAbout, shown: undefined });
     cart.removals.push(both);
-    return this.#send(cart, both, { delete: [field], increment }, "", nodes);
+    const change = isWhole ? { replace: increment } : { delete: [field], increment };
+    return this.#send(cart, both, change, "", nodes);
   }
 
   /** The last good answer. */

@@ -50,6 +50,11 @@ export function draftOf(sibling: Sibling): Draft {
   return { text, contentType, contentEncoding, meta: metaLines(meta), ttl: "keep" };
 }
 
+/** Such siblings are resolved into a CRDT. */
+export function hasCrdt(siblings: readonly Sibling[]): boolean {
+  return siblings.some(({ isMerged }) => isMerged);
+}
+
 /** Whether one text can hold all of them. Tombstones have no content. */
 export function isMergeable(siblings: readonly Sibling[]): boolean {
   const values = siblings.filter(({ isDeleted }) => !isDeleted);

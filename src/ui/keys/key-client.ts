@@ -6,6 +6,7 @@
  * are read as an envelope, so their bytes are never a document of their own.
  */
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
+import { attempt } from "../../base/errors.ts";
 import { decodeContent } from "../../client/values/content-encoding.ts";
 import type { WriteOptions } from "../../client/values/types.ts";
 import type { SiblingJson } from "../../base/encoding/sibling-json.ts";
@@ -236,9 +237,14 @@ export class KeyOfBucket {
     return this.#write("PUT", { ...options, contentType }, level, bytes);
   }
 
-  /** Applies a CRDT update, given as JSON. It merges with other updates, but brings back no key that is gone. */
-  patch(change: string, level: Level): Promise<string> {
-    return this.#write("PATCH", { contentType: "application/json", ifMatch: "*" }, level, change);
+  /**
+   * Applies a CRDT update, given as JSON. It merges with other updates, but brings back no key that is gone. A whole
+   * value replaces only the version `base`.
+   */
+  patch(change: string, base: Version, level: Level): Promise<string> {
+    const isWhole = "replace" in Object(attempt(SyntaxError, () => JSON.parse(change)));
+    const condition = isWhole ? { ...this.conditionOn(base), context: "" } : { ifMatch: "*" };
+    return this.#write("PATCH", { contentType: "application/json", ...condition }, level, change);
   }
 
   delete(condition: Condition, level: Level): Promise<string> {

@@ -9,8 +9,10 @@ import {
   type Draft,
   NEW_DRAFT,
   draftOf,
+  hasCrdt,
   isEditable,
   mergedDraft,
+  textOf,
   valueOfDraft,
   valueOfSibling,
 } from "./draft.ts";
@@ -46,13 +48,23 @@ export interface KeyContentProps {
 const MERGE_HINT =
   "This value combines all siblings. If they differ in a field, the newest sibling wins.";
 const CHANGE_HINT =
-  "This value is a CRDT. Enter a partial update, which merges with concurrent updates.";
+  "This value is a CRDT. Enter a partial update, which merges with concurrent updates, " +
+  'or a whole value as {"replace": VALUE}.';
+const replacementOf = (json: string): string => `{"replace": ${json}}`;
 const OUTDATED = "The key has changed or expired since the page read it, so it was left as it is.";
 const NO_EXPIRY_TO_KEEP =
   "Cannot keep the expiry of a key that is gone: enter a TTL, or empty the field for the bucket's default";
 
 function editingOf(base: Version, title: string, initial: Draft, hint = ""): Editing {
   return { kind: "value", title, hint, initial, draft: initial, base };
+}
+
+function mergeEditing(base: Version, siblings: readonly Sibling[]): Editing {
+  const draft = mergedDraft(siblings);
+  const title = "Merge the siblings";
+  if (!hasCrdt(siblings)) return editingOf(base, title, draft, MERGE_HINT);
+  const change = { ...NEW_DRAFT, text: replacementOf(draft.text) };
+  return { ...editingOf(base, title, change, MERGE_HINT), kind: "change" };
 }
 
 function firstEditing({ isNew, reading }: KeyContentProps): Editing | undefined {
@@ -76,7 +88,7 @@ function writesOf({ stored, writeLevel, work }: KeyContentProps) {
     );
   const save = ({ kind, draft }: Editing, base: Version): Promise<boolean> =>
     kind === "change"
-      ? write("Changed", () => stored.patch(draft.text, writeLevel))
+      ? write("Changed", () => stored.patch(draft.text, base, writeLevel))
       : put("Saved", base, () => {
           const isKept = draft.ttl.trim().toLowerCase() === "keep";
           if (base.kind === "absent" && isKept) throw new Error(NO_EXPIRY_TO_KEEP);
@@ -84,7 +96,14 @@ function writesOf({ stored, writeLevel, work }: KeyContentProps) {
         });
   const remove = (base: Version): Promise<boolean> =>
     write("Deleted", () => stored.delete(stored.conditionOn(base), writeLevel));
-  return { put, save, remove };
+  const keep = (sibling: Sibling, found: Found): Promise<boolean> => {
+    const { siblings, context } = found;
+    if (sibling.isDeleted) return remove(found);
+    if (!hasCrdt(siblings))
+      return put("Resolved", found, () => valueOfSibling(sibling, siblings, context));
+    return write("Resolved", () => stored.patch(replacementOf(textOf(sibling)), found, writeLevel));
+  };
+  return { keep, save, remove };
 }
 
 export function KeyContent(props: KeyContentProps): preact.JSX.Element {
@@ -93,13 +112,8 @@ export function KeyContent(props: KeyContentProps): preact.JSX.Element {
   const [deleting, setDeleting] = useState<Version>();
   const siblings = reading.kind === "found" ? reading.siblings : [];
   const { isBusy, failed, done } = work;
-  const { put, save, remove } = writesOf(props);
-  const keep = (sibling: Sibling): void => {
-    if (sibling.isDeleted) void remove(reading);
-    else void put("Resolved", reading, () => valueOfSibling(sibling, siblings, reading.context));
-  };
-  const merge = (): void =>
-    setEditing(editingOf(reading, "Merge the siblings", mergedDraft(siblings), MERGE_HINT));
+  const { keep, save, remove } = writesOf(props);
+  const merge = (): void => setEditing(mergeEditing(reading, siblings));
   const saveOn = (open: Editing, base: Version): void =>
     void save(open, base).then((isDone) => isDone && setEditing(undefined));
   return (
@@ -109,7 +123,7 @@ export function KeyContent(props: KeyContentProps): preact.JSX.Element {
         reading={reading}
         isBusy={isBusy || editing !== undefined}
         fileName={fileNameOf(stored.key)}
-        onKeep={keep}
+        onKeep={(sibling) => reading.kind === "found" && void keep(sibling, reading)}
         onMerge={merge}
       />
       <div class="said" aria-live="polite">

@@ -5,7 +5,7 @@
  * the read that is shown, so a value that came meanwhile is not lost.
  */
 import { useState } from "preact/hooks";
-import { isEditable, isMergeable, textOf } from "./draft.ts";
+import { hasCrdt, isEditable, isMergeable, textOf } from "./draft.ts";
 import type { Sibling } from "./key-client.ts";
 import { lineDiff } from "./line-diff.ts";
 import { SiblingValue } from "./sibling-value.tsx";
@@ -40,6 +40,8 @@ export function Siblings({
       <p class="notice is-warn">
         <strong>{siblings.length} siblings.</strong> They were written concurrently. Keep one, or
         merge them.
+        {hasCrdt(siblings) &&
+          " One is a CRDT, so the result is stored as a CRDT, without metadata."}
         {siblings.some(({ unloaded }) => unloaded) &&
           " To keep a large value, download it and write it again with the context below."}
       </p>

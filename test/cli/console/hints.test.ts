@@ -129,11 +129,11 @@ test("the command of `hutch get` resolves siblings", async () => {
   expect((await run("get twins/k")).stdout).toBe("VALUE");
 });
 
-test("a deletion is advised only where it lets a key take a patch", async () => {
+test("the advised replacement lets a plain value take a patch, and no deletion is advised", async () => {
   await store.put("types/k", "text");
   const increment = 'patch types/k {"increment":1}';
-  expect((await run(increment)).stderr).toContain("DELETE it first");
-  await store.delete("types/k");
+  expect((await run(increment)).stderr).toContain('{"replace":VALUE}');
+  await run('patch types/k {"replace":0}');
   expect((await run(increment)).stdout).toBe("1");
   await store.setBucket("types-lww", { conflicts: "lww" });
   for (const bucket of ["types", "types-lww"])
@@ -142,13 +142,13 @@ test("a deletion is advised only where it lets a key take a patch", async () => 
     );
 });
 
-test("a Redis command can change a CRDT's key after the advised DEL", async () => {
+test("a Redis command can change a CRDT's key after the advised SET", async () => {
   await store.patch("redis/k", { increment: 1 });
   const body = '["APPEND","k","x"]';
   const refusal = await fetch(`${store.url}/redis/redis`, { method: "POST", body });
-  expect(await refusal.text()).toContain("DEL the key first");
-  await store.redis("redis", "DEL k");
-  expect(await store.redis("redis", "APPEND k x")).toBe(1);
+  expect(await refusal.text()).toContain("SET without options");
+  await store.redis("redis", "SET k a");
+  expect(await store.redis("redis", "APPEND k x")).toBe(2);
 });
 
 test("a full key file advises the rest of the rotation, which makes room", async () => {

@@ -7,7 +7,9 @@ import { emptyWrite } from "../../../src/quorum/operation.ts";
 import { levelConsistency } from "../../../src/quorum/parse-consistency.ts";
 import { PeerPair, answer, read } from "../../support/peer-pair.ts";
 
-const PUT = { ...emptyWrite("put", levelConsistency("QUORUM", 3, false), 500), value: utf8("v") };
+const EMPTY = emptyWrite("put", levelConsistency("QUORUM", 3, false), 500);
+/** Each put of version 16 replaces a CRDT. */
+const PUT = { ...EMPTY, value: utf8("v"), replacesCrdt: true };
 const COMMAND = { ...PUT, condition: { kind: "command" } };
 const FLAGLESS = { isForCache: false, isLastResort: false, mayBeStored: false };
 const PLAIN = { kind: "coordinate", bucket: "b", key: utf8("k"), request: PUT, ...FLAGLESS };

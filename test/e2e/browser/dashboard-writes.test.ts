@@ -181,6 +181,31 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     expect(await panel().getByRole("button", { name: "Edit", exact: true }).count()).toBe(0);
   });
 
+  test.each([
+    ["Keep A", '{"tea":2}'],
+    ["Keep B", '{"milk":1,"tea":1}'],
+    ["Keep all, merged in an editor", '{"milk":1,"tea":2}'],
+  ])("%s resolves a CRDT and a plain value into a CRDT", async (button, patched) => {
+    const key = `mixed-${button.length}${button.at(-1)}`;
+    const addTea = (bucket: string) =>
+      fetch(node.key(bucket, key), { method: "PATCH", body: '{"increment":{"tea":1}}' });
+    await store(key, { value: '{"milk":1}', type: "application/json" });
+    // As the write of another node, the CRDT is concurrent with that value.
+    await addTea("elsewhere");
+    const line = await (await fetch(`${node.url}/v1/export/elsewhere?prefix=${key}`)).text();
+    const exported = line.replace(/"[\da-f]{24}"/g, `"${"ab".repeat(12)}"`);
+    await fetch(`${node.url}/v1/import/notes`, { method: "POST", body: exported });
+    await open(key);
+    await panel().getByText("the result is stored as a CRDT").waitFor();
+    await click(button);
+    if (button.includes("editor"))
+      await panel().getByRole("form").getByRole("button", { name: "Change", exact: true }).click();
+    await panel()
+      .getByText(/^(Resolved|Changed): /)
+      .waitFor();
+    expect(await (await addTea("notes")).text()).toBe(patched);
+  });
+
   test("New key asks for a name, and opens the editor of that key", async () => {
     await page.goto(`${node.url}/ui#/keys/notes`);
     await page.getByRole("button", { name: "New key" }).click();

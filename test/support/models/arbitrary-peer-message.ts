@@ -63,6 +63,7 @@ const writeRequest: fc.Arbitrary<WriteRequest> = fc.record({
   condition,
   idempotencyKey: text,
   isFirstAttempt: fc.boolean(),
+  replacesCrdt: fc.boolean(),
   isOnlyForSmall: fc.boolean(),
   isOverQuota: fc.constantFrom(true, undefined as never),
   isContextUnused: fc.constant(false),

@@ -69,7 +69,10 @@ export declare class Bucket<
 	* @throws SiblingsError where there are several values; `dot` names one of them
 	*/
 	download(key: string, options?: DownloadOptions): Promise<Download | undefined>;
-	/** Deletes a key. An absent key is no error. */
+	/**
+	* Deletes a key, whoever has written it last. An absent key is no error. In a strong bucket it fails if the key has
+	* changed since this handle read it.
+	*/
 	delete(key: string, options?: WriteOptions): Promise<Written>;
 	/**
 	* Begins a job on a node that deletes all keys with the prefix, except those that are written

@@ -144,7 +144,7 @@ async function afterWrite(read: () => ReadResult | Promise<ReadResult>): Promise
   }
 }
 
-/** Only for a single plain value. Such a write would replace all siblings, and make a CRDT a plain value. */
+/** Only for a single plain value. Such a write would replace all siblings, and a CRDT refuses it. */
 const WRITE_AGAIN =
   "read it, and write it again with its Content-Type and metadata, its ETag in If-Match and a new TTL";
 

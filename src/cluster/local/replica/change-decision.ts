@@ -1,11 +1,21 @@
-/** Applies a PATCH to a key's state: `causality/change-parts.ts`, plus the rules of the bucket and the request. */
+/**
+ * Applies a PATCH to a key's state: `causality/change-parts.ts`, plus the rules of the bucket and the request. It also
+ * keeps a PUT from turning a CRDT into a plain value.
+ */
 import { HutchError } from "../../../base/errors.ts";
 import { boundEntries } from "../../../causality/bound-entries.ts";
-import { decodeChange } from "../../../causality/change.ts";
-import { changeParts, wrongType } from "../../../causality/change-parts.ts";
+import { type Change, decodeChange } from "../../../causality/change.ts";
+import {
+  type ChangeSetting,
+  WRITE_AS_CRDT,
+  changeParts,
+  wrongType,
+} from "../../../causality/change-parts.ts";
+import { expiryOf } from "../../../causality/fold.ts";
 import { maxHlc } from "../../../causality/lww.ts";
-import { partBytes } from "../../../causality/pieces.ts";
+import { hasPieces, partBytes, piecesOf } from "../../../causality/pieces.ts";
 import type { Record } from "../../../causality/record.ts";
+import { replaceParts } from "../../../causality/replace-parts.ts";
 import { contextOf, entryOf } from "../../../causality/siblings.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../../quorum/operation.ts";
 import { sizeRemedy } from "../../../quorum/whole-value.ts";
@@ -25,13 +35,34 @@ export function decideChange(
   }
 }
 
+/**
+ * Invariant (CRDT stays): a PUT that does not ask for it replaces no live CRDT. Only the coordinator's own state is
+ * looked at. A PUT whose coordinator lacks the CRDT becomes its sibling.
+ */
+export function refusalOverCrdt(
+  before: Record,
+  { kind, replacesCrdt }: WriteRequest,
+  { properties, nowMs }: WriteSetting,
+): HutchError | undefined {
+  if (kind !== "put" || replacesCrdt === true || !hasPieces(before)) return undefined;
+  const { parts, memos } = piecesOf(before);
+  const endsAtMs = expiryOf(parts, memos);
+  const isLive = parts.length > 0 && (endsAtMs === 0 || endsAtMs > nowMs);
+  if (!isLive || properties.conflicts === "lww") return undefined;
+  return new HutchError(
+    "wrong-type",
+    `Cannot write a plain value: the key holds a CRDT; ${WRITE_AS_CRDT}; to make it a plain value, which no PATCH ` +
+      "can change, send X-Replace-Crdt: true (the option replaceCrdt, or --replace-crdt)",
+  );
+}
+
 function changed(before: Record, request: WriteRequest, setting: WriteSetting): WriteDecision {
   const { properties, context, actor, counter, nowMs } = setting;
   if (properties.conflicts === "lww")
     throw wrongType(
       'its bucket keeps the last write only; use a bucket with "conflicts" "siblings"',
     );
-  const after = changeParts(before, decodeChange(request.value), {
+  const after = applied(before, decodeChange(request.value), {
     ...setting,
     hlc: Math.max(counter, maxHlc(before) + 1, (context?.hlc ?? 0) + 1),
     newKeyExpiresAtMs: properties.ttl === 0 ? 0 : nowMs + properties.ttl * 1000,
@@ -47,6 +78,18 @@ function changed(before: Record, request: WriteRequest, setting: WriteSetting): 
     conflictDropped: 0,
     isUnread: false,
   };
+}
+
+function applied(before: Record, change: Change, setting: ChangeSetting): Record {
+  const [step] = change;
+  if (step?.word !== "replace") return changeParts(before, change, setting);
+  // The total of a counter cannot be split into what the writer has seen and the rest.
+  if (setting.context !== undefined)
+    throw new HutchError(
+      "bad-request",
+      'Cannot change the key: "replace" takes no causal context; send the ETag in If-Match instead',
+    );
+  return replaceParts(before, step.json, setting);
 }
 
 /** The expiry that a request specifies, in Unix ms, or 0 for none. */

@@ -59,7 +59,7 @@ export function runCommand(
   if (live[0]?.isMerged === true)
     throw new HutchError(
       "wrong-type",
-      "Cannot run the command: the key holds a value that PATCH changes; use PATCH, or DEL the key first",
+      "Cannot run the command: the key holds a CRDT; use PATCH, or SET without options to make it a string",
     );
   if (entry.traits?.form === "siblings" && !mayDropOthers(live, entry))
     throw new HutchError(

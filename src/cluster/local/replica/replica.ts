@@ -60,7 +60,7 @@ import type { KeyAnswer, KeyAnswers } from "./key-state.ts";
 import type { MergeGate, MergeOptions } from "./merge-gate.ts";
 import type { SideEntry } from "../../peers/peer-messages.ts";
 import type { ReplicaName } from "./replica-name.ts";
-import { decideChange } from "./change-decision.ts";
+import { decideChange, refusalOverCrdt } from "./change-decision.ts";
 import { TurnWork } from "../../../redis/limits/turn-work.ts";
 import { datedByRead, runCommand } from "./command-write.ts";
 import { LargeCollections, collectionBytes } from "./large-collections.ts";
@@ -221,10 +221,10 @@ export class Replica {
     }
     const setting = this.settingOf(before, place, context, nowMs, plan.actor ?? this.name.actor);
     const decide = request.kind === "patch" ? decideChange : decideWrite;
-    const decision = decide(before, request, setting);
+    const decision = refusalOverCrdt(before, request, setting) ?? decide(before, request, setting);
     const kept = decision instanceof HutchError ? before : decision.after;
     if (request.kind === "patch") this.collections.noteMerged(place, kept, nowMs);
-    else this.collections.note(place, 0, nowMs);
+    else if (kept !== before) this.collections.note(place, 0, nowMs);
     if (decision instanceof HutchError) return this.refuse(decision, stored);
     const count = siblingCount(decision.after);
     if (count > properties.siblingsMax && count > siblingCount(before))

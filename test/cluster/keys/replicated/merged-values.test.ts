@@ -157,7 +157,7 @@ describe("beside values that were written whole", () => {
     patched(a, { increment: 5 });
     cluster.partition([a, d], [b, c, e]);
     patched(a, { increment: 2 });
-    b.put("k", "whole");
+    b.put("k", "whole", { replacesCrdt: true });
     cluster.heal();
     cluster.pass(1000);
     expect(c.values("k")).toEqual(["2", "whole"]);

@@ -15,6 +15,11 @@ type Argument<
 	Value,
 	Op,
 	Given
+> = Op extends "replace" ? unknown extends Value ? unknown : DeepReadonly<Value> : Operands<Value, Op, Given>;
+type Operands<
+	Value,
+	Op,
+	Given
 > = Given extends readonly (infer Name)[] ? Op extends "delete" ? string extends Name ? unknown : readonly FieldName<Value>[] : unknown : Given extends object ? string extends keyof Given ? unknown : { readonly [Name in keyof Given]: Operand<Value, Op, Name> } : unknown;
 type HasFields<Value> = Value extends readonly unknown[] | Uint8Array ? false : Value extends object ? [keyof Value] extends [never] ? false : true : false;
 type FieldName<Value> = Value extends null | undefined ? never : HasFields<Value> extends true ? `${keyof Value & (string | number)}` : string;

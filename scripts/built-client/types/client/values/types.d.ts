@@ -67,7 +67,7 @@ export interface GetOrSetOptions extends CallOptions, Pick<WriteOptions, "ttl" |
 export interface WriteOptions extends CallOptions {
 	/**
 	* The causal context: the write replaces exactly the versions that it covers, and none for "".
-	* Default: the context of this handle's last read of the key.
+	* Default: the context of this handle's last read of the key; for a delete, only in a strong bucket.
 	*/
 	readonly context?: string | undefined;
 	/** Seconds, or `60s`, `5m`, `2h`, `7d`, or `keep`. */
@@ -82,6 +82,8 @@ export interface WriteOptions extends CallOptions {
 	/** An etag or `*`; in an ordinary bucket, a failover may let two writes pass. */
 	readonly ifMatch?: string | undefined;
 	readonly ifNoneMatch?: string | undefined;
+	/** The value may replace a CRDT, after which no `patch` can change the key. Default: such a write fails. */
+	readonly replaceCrdt?: boolean | undefined;
 	/** Makes a write safe to retry across processes. Default: a new one for each call. */
 	readonly idempotencyKey?: string | undefined;
 }
@@ -169,7 +171,7 @@ export type Change<
 export interface UpdateOptions<
 	Value,
 	Input
-> extends ReadOptions<Value, Input>, Pick<WriteOptions, "ttl" | "expiresAt" | "metadata" | "contentType" | "contentEncoding" | "idempotencyKey"> {
+> extends ReadOptions<Value, Input>, Pick<WriteOptions, "ttl" | "expiresAt" | "metadata" | "contentType" | "contentEncoding" | "idempotencyKey" | "replaceCrdt"> {
 	/** With "", the condition alone identifies the replaced version. Not for buckets with `"blindPut":"sibling"`. */
 	readonly context?: "" | undefined;
 }
@@ -195,9 +197,11 @@ export interface Patch {
 	readonly add?: readonly Member[] | Readonly<Record<string, readonly Member[]>>;
 	/** Integers. A second call counts again, but the retries within one call count once. */
 	readonly increment?: number | Readonly<Record<string, number>>;
+	/** The whole value, which becomes a CRDT even if the key holds a plain value. It stands alone. */
+	readonly replace?: number | object;
 }
 /** As for a write. An existing key lives at least this long. */
-export interface PatchOptions extends Omit<WriteOptions, "context" | "metadata" | "contentType" | "contentEncoding"> {
+export interface PatchOptions extends Omit<WriteOptions, "context" | "metadata" | "contentType" | "contentEncoding" | "replaceCrdt"> {
 	/** Removes members and fields only as far as this context covers them. Default: all current ones. */
 	readonly context?: string | undefined;
 }
@@ -231,6 +235,8 @@ export interface ListedKey {
 	readonly sizeBytes: number;
 	readonly expiresAt: string | undefined;
 	readonly siblingCount: number;
+	/** Set by `entries` for a CRDT, whose copy is written with `patch(key, { replace })`. */
+	readonly isCrdt?: true;
 }
 /** Such as the `resolve` of a `Promise<void>`. The second signature keeps it out of the inference of parameters. */
 interface PlainCallback {
@@ -273,6 +279,7 @@ export type BatchOperation<Input> = {
 	readonly op: "put";
 	readonly value: Input;
 	readonly ttl?: number;
+	readonly replaceCrdt?: boolean;
 }) | (BatchWrite & {
 	readonly op: "patch";
 	readonly patch: Patch;
