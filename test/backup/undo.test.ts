@@ -49,7 +49,7 @@ async function spoilCrdts(bucket: string): Promise<void> {
   await store.patch(`${bucket}/spoiled-map`, junk);
   for (const type of ["counter", "set", "map"]) {
     await store.delete(`${bucket}/deleted-${type}`);
-    await store.put(`${bucket}/replaced-${type}`, "garbage");
+    await store.put(`${bucket}/replaced-${type}`, "garbage", { "X-Replace-Crdt": "true" });
   }
 }
 

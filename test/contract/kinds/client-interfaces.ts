@@ -16,7 +16,7 @@ const REDIS_ERRORS = {
   "read-only": /set its readOnly to false/,
   "value-too-large": /use a GET or a PUT of the key itself/,
   "bad-request": /it is a cache/,
-  "wrong-type": /^WRONGTYPE|PATCH changes|drop the siblings/,
+  "wrong-type": /^WRONGTYPE|holds a CRDT|drop the siblings/,
   "disk-full": /disk/,
 };
 

@@ -103,7 +103,24 @@ export const DIFFERENCES: readonly Difference[] = [
     operations: ["PATCH after PUT"],
     buckets: ["ordinary", "ordinary:grouped", "large", "linked"],
     outcome: "wrong-type",
-    reason: "`PATCH` changes only CRDTs here. In a strong bucket or a cache it changes any JSON.",
+    reason:
+      "`PATCH` changes only CRDTs here, and `replace` makes one. A strong bucket or a cache changes any JSON.",
+  },
+  {
+    operations: ["write"],
+    values: ["CRDT"],
+    interfaces: [
+      "REST",
+      "batch",
+      "import/export",
+      "unstorage",
+      "hutch/unstorage",
+      "hutch/client",
+      "hutch/workers",
+    ],
+    outcome: "wrong-type",
+    reason:
+      "No `PATCH` could change the result. Use `replace`, or ask for a plain value with `X-Replace-Crdt`.",
   },
   {
     operations: ["read"],
