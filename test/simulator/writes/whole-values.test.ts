@@ -193,12 +193,16 @@ describe("at two coordinators", () => {
     const made = shop();
     const { cluster, owners, patch } = made;
     const alone = owners.at(-1);
-    if (first !== undefined) patch(alone, first, { "X-Consistency": "ALL" });
-    cluster.cutOff([alone]);
-    cluster.world.run(NOTICE_MS);
-    story({ ...made, alone, other: owners[0] });
-    cluster.heal();
-    expectWhole(cluster);
+    const whileCutOff = (act: () => void) => {
+      cluster.cutOff([alone]);
+      cluster.world.run(NOTICE_MS);
+      act();
+      cluster.heal();
+      expectWhole(cluster);
+    };
+    // So that this replica has a total of its own, which it continues later.
+    if (first !== undefined) whileCutOff(() => patch(alone, first, ONE));
+    whileCutOff(() => story({ ...made, alone, other: owners[0] }));
     return { ...made, value: JSON.parse(get(cluster, 0, "k").text) };
   }
 

@@ -39,7 +39,7 @@ test("a value is told with all that a listing says of it", () => {
   void watch();
   cluster.world.run(3000);
   expect(send("/v1/kv/b/k", "PATCH", '{"increment":1}').status).toBe(200);
-  expect(send("/v1/kv/b/k", "PUT", "x").status).toBe(204);
+  expect(send("/v1/kv/b/k?replace-crdt=true", "PUT", "x").status).toBe(204);
   cluster.world.run(3000);
   const { keys } = JSON.parse(send("/v1/kv/b?values=1").text);
   expect(keys[0].siblings).toContainEqual(expect.objectContaining({ merged: true }));
