@@ -26,8 +26,11 @@ $ curl -X PUT localhost:7001/v1/kv64/demo/Li4 -d 'the key is two dots'
 $ curl -X PATCH localhost:7001/v1/kv/hits/home -d '{"increment":1}'
 1
 
-$ curl -X PATCH localhost:7002/v1/kv/cart/7 -d '{"increment":{"tea":2,"honey":1},"delete":["milk"]}'
+$ curl -X PATCH localhost:7002/v1/kv/carts/7 -d '{"increment":{"tea":2,"honey":1},"delete":["milk"]}'
 {"honey":1,"tea":2}
+
+$ curl -X PATCH localhost:7002/v1/kv/carts/7 -d '{"replace":{"tea":1}}'
+{"tea":1}
 
 $ curl -X PATCH localhost:7003/v1/kv/tags/home -d '{"add":["new","sale"],"remove":["old"]}'
 ["new","sale"]

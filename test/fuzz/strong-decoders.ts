@@ -4,6 +4,8 @@ import { base64url, fromBase64url, utf8 } from "../../src/base/bytes.ts";
 import { parseActor } from "../../src/causality/actor.ts";
 import { decodeChange } from "../../src/causality/change.ts";
 import { changedJson } from "../../src/causality/plain-change.ts";
+import { shownValues } from "../../src/causality/fold.ts";
+import { replaceParts } from "../../src/causality/replace-parts.ts";
 import { type Payload, tombstone } from "../../src/causality/payload.ts";
 import { type Mark, marked, markOf } from "../../src/causality/timeline.ts";
 import { Terms } from "../../src/cluster/local/replica/terms.ts";
@@ -117,6 +119,21 @@ export const STRONG_DECODERS: readonly Decoder[] = [
     ),
     decode: (input) => new Terms(storeOf(input)).of(1),
     refusals: ["data-corrupt"],
+  }),
+  decoder({
+    name: "whole value that becomes a CRDT",
+    covers: ["causality/replace-parts.ts"],
+    valid: fc
+      .constantFrom(5, ["b", "a"], { tea: 2, tags: ["new"], name: { first: "Ann" }, seen: [] })
+      .map((replace) => utf8(JSON.stringify({ replace }))),
+    decode: (input) => {
+      const [step] = decodeChange(input);
+      if (step?.word !== "replace") return undefined;
+      const times = { hlc: 1, nowMs: 1, settledHlc: 0, newKeyExpiresAtMs: 0, extendedToMs: 0 };
+      const writer = { actor: parseActor("ab".repeat(12)), counter: 1, context: undefined };
+      return shownValues(replaceParts([], step.json, { ...times, ...writer }));
+    },
+    refusals: ["bad-json", "bad-request", "unknown-field"],
   }),
   decoder({
     name: "plain value that is changed",
