@@ -8,7 +8,7 @@ import { DecodeError } from "../base/encoding/byte-reader.ts";
 import { attempt } from "../base/errors.ts";
 import { wallMsOfHlc } from "./hlc.ts";
 import { isManifest } from "./large-value.ts";
-import { NO_METADATA, type Payload, tombstone } from "./payload.ts";
+import { NO_METADATA, type Payload, tombstone, withWriteIdOf } from "./payload.ts";
 import { type Record, decodeRecord, firstPayloadHead, isSingleWithoutExpiry } from "./record.ts";
 import { isMarked } from "./timeline.ts";
 
@@ -40,7 +40,8 @@ export function withoutExpired(
 /** The mark of a strong key stays, because it holds the fencing token and the idempotency keys. */
 function tombstoneOf(payload: Payload): Payload {
   const meta = isMarked(payload) ? payload.meta.slice(0, 1) : NO_METADATA;
-  return { ...tombstone(payload.hlc), expiresAtMs: payload.expiresAtMs, meta };
+  const { expiresAtMs } = payload;
+  return withWriteIdOf(payload, { ...tombstone(payload.hlc), expiresAtMs, meta });
 }
 
 /** The values that can be trimmed after their expiry. */

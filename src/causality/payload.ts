@@ -3,12 +3,14 @@
  *
  *   flags u8          bits 0-1 kind (0 value, 1 tombstone, 2 part and 3 memo of a CRDT: `parts.ts`)
  *                     bit 2 hlc present · bit 3 expiry present · bit 4 content type present
- *                     bit 5 content encoding present · bit 6 metadata present · bit 7 is 0
+ *                     bit 5 content encoding present · bit 6 metadata present · bit 7 write id present
  *   hlc varint        only if it differs from the dot's counter, which is rare
  *   expiry varint     Unix ms, at least 1
  *   type              u8 code of the table below, or 255 and a string
  *   encoding          string
  *   metadata          count varint, then name and value strings
+ *   write id u32      the id times 2, plus 1 if the next field is present (`duplicates.ts`)
+ *   duplicates        varint: the count times 2, plus 1 for a repeat | each replaced write: id u32, hlc varint
  *   value             read by the caller, which knows its length
  *
  * Strings are a varint length and UTF-8. A payload has exactly one encoding.
@@ -31,6 +33,21 @@ export interface MemberRun {
   readonly valueBytes: number;
 }
 
+/** A write that may have several versions, of which the one with the timestamp `hlc` has been replaced. */
+export interface ReplacedWrite {
+  readonly id: number;
+  readonly hlc: number;
+}
+
+export const REPLACED_WRITES_MAX = 16;
+
+export interface Duplicates {
+  /** Another coordinator may have stored this write too. */
+  readonly isRepeat: boolean;
+  /** Oldest first. */
+  readonly replaced: readonly ReplacedWrite[];
+}
+
 export interface Payload {
   /** True if the payload has no visible value, which includes memos. */
   readonly isTombstone: boolean;
@@ -51,6 +68,10 @@ export interface Payload {
   readonly meta: PayloadMetadata;
   /** Empty for a tombstone that is not a memo. */
   readonly value: Uint8Array;
+  /** The same in all versions of one write, if it has one. No client or export sees it. */
+  readonly writeId?: number | undefined;
+  /** Absent unless it says something. */
+  readonly duplicates?: Duplicates;
 }
 
 /** Frozen: positions are written to disk; append only, at most 254. */
@@ -94,13 +115,16 @@ export const HAS_EXPIRY = 1 << 3;
 export const HAS_CONTENT_TYPE = 1 << 4;
 const HAS_CONTENT_ENCODING = 1 << 5;
 const HAS_METADATA = 1 << 6;
-const RESERVED = 1 << 7;
+export const HAS_WRITE_ID = 1 << 7;
+export const WRITE_ID_BYTES = 4;
+/** In the first byte of the write id. */
+export const HAS_DUPLICATES = 1;
 
 /** The maximum number of metadata pairs in a payload. The REST API's limit of 4 KiB in total applies first. */
 const METADATA_PAIRS_MAX = 4096;
 
 /** A value without expiry, content type or metadata. */
-export function plainValue(hlc: number, value: Uint8Array): Payload {
+export function plainValue(hlc: number, value: Uint8Array, writeId?: number): Payload {
   return {
     isTombstone: false,
     hlc,
@@ -109,10 +133,11 @@ export function plainValue(hlc: number, value: Uint8Array): Payload {
     contentEncoding: "",
     meta: NO_METADATA,
     value,
+    writeId,
   };
 }
 
-export function tombstone(hlc: number): Payload {
+export function tombstone(hlc: number, writeId?: number): Payload {
   return {
     isTombstone: true,
     hlc,
@@ -121,6 +146,7 @@ export function tombstone(hlc: number): Payload {
     contentEncoding: "",
     meta: NO_METADATA,
     value: EMPTY_BYTES,
+    writeId,
   };
 }
 
@@ -132,6 +158,28 @@ export function writePayloadHead(writer: ByteWriter, payload: Payload, counter: 
   if (payload.contentType !== "") writeContentType(writer, payload.contentType);
   if (payload.contentEncoding !== "") writer.bytes(utf8(payload.contentEncoding));
   if (payload.meta.length > 0) writeMetadata(writer, payload.meta);
+  if (hasWriteId(payload)) writeWriteId(writer, payload);
+}
+
+/** True if the payload has the field that 0.12.0 cannot read. */
+export function hasWriteId({ writeId, duplicates }: Payload): boolean {
+  return writeId !== undefined || duplicates !== undefined;
+}
+
+/** `payload` with the write id and the duplicates of `source`. */
+export function withWriteIdOf(source: Payload, payload: Payload): Payload {
+  const { writeId, duplicates } = source;
+  return { ...payload, writeId, ...(duplicates && { duplicates }) };
+}
+
+function writeWriteId(writer: ByteWriter, { writeId = 0, duplicates }: Payload): void {
+  writer.u32(2 * writeId + (duplicates === undefined ? 0 : HAS_DUPLICATES));
+  if (duplicates === undefined) return;
+  writer.varint(2 * duplicates.replaced.length + Number(duplicates.isRepeat));
+  for (const { id, hlc } of duplicates.replaced) {
+    writer.u32(id);
+    writer.varint(hlc);
+  }
 }
 
 function flagsOf(payload: Payload, counter: number): number {
@@ -141,7 +189,8 @@ function flagsOf(payload: Payload, counter: number): number {
     (payload.expiresAtMs === 0 ? 0 : HAS_EXPIRY) |
     (payload.contentType === "" ? 0 : HAS_CONTENT_TYPE) |
     (payload.contentEncoding === "" ? 0 : HAS_CONTENT_ENCODING) |
-    (payload.meta.length === 0 ? 0 : HAS_METADATA)
+    (payload.meta.length === 0 ? 0 : HAS_METADATA) |
+    (hasWriteId(payload) ? HAS_WRITE_ID : 0)
   );
 }
 
@@ -168,7 +217,6 @@ export function writeMetadata(writer: ByteWriter, meta: PayloadMetadata): void {
 export function readPayloadHead(reader: ByteReader, counter: number): NewPayload {
   const flags = reader.u8();
   const kind = flags & KIND_MASK;
-  if ((flags & RESERVED) !== 0) throw damaged("flags", flags);
   const hlc = (flags & HAS_HLC) === 0 ? counter : readHlc(reader, counter);
   const expiresAtMs = (flags & HAS_EXPIRY) === 0 ? 0 : readExpiry(reader);
   const contentType = (flags & HAS_CONTENT_TYPE) === 0 ? "" : readContentType(reader);
@@ -185,9 +233,30 @@ export function readPayloadHead(reader: ByteReader, counter: number): NewPayload
     contentEncoding,
     meta,
     value,
+    writeId: undefined,
   };
   if (kind >= PART_KIND) head.piece = kind === PART_KIND ? "part" : "memo";
+  if ((flags & HAS_WRITE_ID) !== 0) readWriteId(reader, head);
   return head;
+}
+
+function readWriteId(reader: ByteReader, head: NewPayload): void {
+  const word = reader.u32();
+  if (word === 0 || head.piece !== undefined) throw damaged("write id", word);
+  if (word > HAS_DUPLICATES) head.writeId = word >>> 1;
+  if ((word & HAS_DUPLICATES) === 0) return;
+  const size = reader.varint();
+  const isRepeat = size % 2 === 1;
+  const count = Math.floor(size / 2);
+  if (size === 0 || count > REPLACED_WRITES_MAX || (isRepeat && head.writeId === undefined))
+    throw damaged("duplicates", size);
+  const replaced = Array.from({ length: count }, () => ({
+    id: reader.u32(),
+    hlc: reader.varint(),
+  }));
+  if (replaced.some(({ hlc }, at) => hlc < (replaced[at - 1]?.hlc ?? 1)))
+    throw damaged("order of duplicates", size);
+  head.duplicates = { isRepeat, replaced };
 }
 
 function readHlc(reader: ByteReader, counter: number): number {

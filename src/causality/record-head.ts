@@ -1,9 +1,18 @@
 /** Reads what a listing needs from the first bytes of the most common record: one value or tombstone, no metadata. */
 import { ByteReader } from "../base/encoding/byte-reader.ts";
-import { HAS_CONTENT_TYPE, HAS_EXPIRY, HAS_HLC, SPELLED_OUT, TOMBSTONE_KIND } from "./payload.ts";
+import {
+  HAS_CONTENT_TYPE,
+  HAS_DUPLICATES,
+  HAS_EXPIRY,
+  HAS_HLC,
+  HAS_WRITE_ID,
+  SPELLED_OUT,
+  TOMBSTONE_KIND,
+  WRITE_ID_BYTES,
+} from "./payload.ts";
 import { ONE_VALUE, PLAIN_HEAD_BYTES } from "./record.ts";
 
-const SIMPLE_FLAGS = TOMBSTONE_KIND | HAS_HLC | HAS_EXPIRY | HAS_CONTENT_TYPE;
+const SIMPLE_FLAGS = TOMBSTONE_KIND | HAS_HLC | HAS_EXPIRY | HAS_CONTENT_TYPE | HAS_WRITE_ID;
 const LAST_OF_VARINT_END = 0x80;
 
 /** One object serves any number of records. */
@@ -34,6 +43,10 @@ export class RecordHead {
         if (record[at]! >= LAST_OF_VARINT_END) return false;
         at += 1 + record[at]!;
       }
+    }
+    if ((flags & HAS_WRITE_ID) !== 0) {
+      if (at >= end || (record[at]! & HAS_DUPLICATES) !== 0) return false;
+      at += WRITE_ID_BYTES;
     }
     this.bytes = at - start;
     return true;

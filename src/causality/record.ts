@@ -32,7 +32,10 @@ import { decodeMemo, expectPart } from "./parts.ts";
 import {
   type NewPayload,
   type Payload,
+  HAS_DUPLICATES,
   HAS_EXPIRY,
+  HAS_WRITE_ID,
+  WRITE_ID_BYTES,
   TOMBSTONE_KIND,
   plainValue,
   readPayloadHead,
@@ -177,10 +180,18 @@ export function decodeSingle(bytes: Uint8Array): Dotted | undefined {
     throw new DecodeError(`Cannot read record: ${bytes.length} bytes`);
   const counter = readCounter(bytes);
   const actor = actorAt(bytes, 1, readU32(bytes, INCARNATION_AT));
+  return { actor, counter, payload: readPlain(bytes, counter) ?? readTail(bytes, counter) };
+}
+
+/** A value whose head has nothing, or only a write id, needs no reader. */
+function readPlain(bytes: Uint8Array, counter: number): Payload | undefined {
   const flags = bytes[FLAGS_AT]!;
-  const payload =
-    flags === 0 ? plainValue(counter, bytes.subarray(PLAIN_HEAD_BYTES)) : readTail(bytes, counter);
-  return { actor, counter, payload };
+  if (flags === 0) return plainValue(counter, bytes.subarray(PLAIN_HEAD_BYTES));
+  const valueAt = PLAIN_HEAD_BYTES + WRITE_ID_BYTES;
+  if (flags !== HAS_WRITE_ID || bytes.length < valueAt) return undefined;
+  const word = readU32(bytes, PLAIN_HEAD_BYTES);
+  if (word === 0 || (word & HAS_DUPLICATES) !== 0) return undefined;
+  return plainValue(counter, bytes.subarray(valueAt), word >>> 1);
 }
 
 function readCounter(bytes: Uint8Array): number {
@@ -260,7 +271,7 @@ function expectCanonical(entries: Record): void {
 
 /** True for a record of version 2 whose value never expires. Reads only the flags. */
 export function isPlainValue(bytes: Uint8Array): boolean {
-  return bytes[0] === ONE_VALUE && bytes[FLAGS_AT] === 0;
+  return bytes[0] === ONE_VALUE && (bytes[FLAGS_AT]! & ~HAS_WRITE_ID) === 0;
 }
 
 /** True for a record of version 1 whose first value is live and never expires. Reads no further. */

@@ -17,7 +17,7 @@
 import { assert } from "../base/assert.ts";
 import type { Actor } from "./actor.ts";
 import { type CausalContext, type ContextEntry, counterOf, covers } from "./causal-context.ts";
-import type { Payload } from "./payload.ts";
+import { type Payload, hasWriteId, withWriteIdOf } from "./payload.ts";
 
 export interface DottedValue<P> {
   readonly counter: number;
@@ -79,10 +79,23 @@ function mergeEntries<P>(x: Entry<P>, y: Entry<P>): Entry<P> {
 }
 
 /**
- * One dot has two payloads only if its value was touched (`touch.ts`), or has expired and was trimmed (`expired.ts`).
- * The later expiry wins, even against a tombstone, whose replica has then missed a touch.
+ * One dot has two payloads only if its value was touched (`touch.ts`), has expired and was trimmed (`expired.ts`), or
+ * has lost its write id in an export.
  */
 function ofSameDot<P>(x: DottedValue<P>, y: DottedValue<P>): DottedValue<P> {
+  const later = laterForm(x, y);
+  const other = later === x ? y : x;
+  if (!isIdentified(other.payload) || isIdentified(later.payload)) return later;
+  const payload = withWriteIdOf(other.payload as Payload, later.payload as Payload); // only these have ids
+  return { counter: later.counter, payload: payload as P };
+}
+
+function isIdentified(generic: unknown): boolean {
+  return generic !== undefined && hasWriteId(generic as Payload);
+}
+
+/** The later expiry wins, even against a tombstone, whose replica has then missed a touch. */
+function laterForm<P>(x: DottedValue<P>, y: DottedValue<P>): DottedValue<P> {
   const [xMs, yMs] = [expiryOf(x.payload), expiryOf(y.payload)];
   if (xMs !== yMs && xMs !== 0 && yMs !== 0) return yMs > xMs ? y : x;
   return rankOf(y.payload) > rankOf(x.payload) ? y : x;

@@ -96,10 +96,10 @@ export class ClusterBootstrap implements PeerHandler {
 
   /** The cluster id is all zero until there is one. */
   #hello(): Hello {
-    const { clusterId, nodeId, isFormed, generation } = this.#directory.identity;
+    const { clusterId, nodeId, isFormed, generation, peerVersionMin } = this.#directory.identity;
     const id = hex(nodeId);
     return {
-      versions: VERSIONS,
+      versions: { min: Math.max(VERSIONS.min, peerVersionMin), max: VERSIONS.max },
       purpose: "member",
       clusterId: isFormed ? clusterId : NO_CLUSTER,
       clusterName: this.#own.cluster,

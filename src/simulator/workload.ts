@@ -107,6 +107,33 @@ export function drawClient(
   return { name, usesSessions, steps };
 }
 
+/** Half of the puts have an `Idempotency-Key`. Its first bucket has to have the default properties. */
+const SOLE_WRITES: Workload = {
+  ...DEFAULT_WORKLOAD,
+  buckets: BUCKETS.slice(0, 1),
+  readShare: 0.2,
+  conditionalShare: 0,
+  retryShare: 0.5,
+  sessionShare: 0,
+  writeLevels: [""],
+  readLevels: [""],
+  timeoutsMs: [2000],
+  pauseMsMax: 60,
+};
+/** An unknown outcome ends the check of a key, so a sole writer soon takes the next one. */
+const STEPS_PER_SOLE_KEY = 12;
+
+/** A client for `checkers/sole-writer.ts`. Every second key gets only blind writes. */
+export function drawSoleWriter(prng: Prng, name: string, durationMs: number): PlannedClient {
+  const client = drawClient(prng, name, SOLE_WRITES, durationMs);
+  const steps = client.steps.map((step, at) => {
+    const number = Math.floor(at / STEPS_PER_SOLE_KEY);
+    const isInformed = step.isInformed && number % 2 === 0;
+    return { ...step, key: `${name}-${number}`, isInformed, isRepeated: false };
+  });
+  return { ...client, steps };
+}
+
 function drawStep(prng: Prng, workload: Workload): Step {
   const bucket = prng.below(workload.buckets.length);
   const isHot = prng.chance(workload.hotKeyShare);

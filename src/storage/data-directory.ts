@@ -15,6 +15,7 @@
  *   least the time in seconds, so it is above any that a later state of a restored directory has used.
  * - A copy that is opened as part of a fork (`fork.ts`) belongs to the fork from then on. Its IDENTITY has format 2,
  *   so that a version without forks refuses the directory and cannot drop the fork's fields.
+ * - A directory whose records may have write ids has format 3, with or without a fork, so that 0.12.0 refuses it.
  * - Data files without IDENTITY, an unknown newer format, or a damaged IDENTITY are refused and nothing is changed.
  */
 import { hex } from "../base/bytes.ts";
@@ -36,6 +37,8 @@ import { useSpareRoom } from "./spare-room.ts";
 export const DIRECTORY_FORMAT = 1;
 /** The format of a directory that belongs to a fork. */
 const FORK_FORMAT = 2;
+/** The format after `refusePeersBefore`. */
+const UPGRADED_FORMAT = 3;
 
 /** 2024-01-01. */
 const INCARNATION_EPOCH_MS = 1_704_067_200_000;
@@ -72,8 +75,8 @@ export interface Identity extends ClusterIds {
   /** There were other nodes in that layout. */
   readonly hasOthers: boolean;
   /**
-   * The oldest peer protocol of the last version that has found no older node at its start; 0 for none. Releases that
-   * do not know the field drop it.
+   * The oldest peer protocol that this node accepts; 0 if it has not looked for older nodes yet. Releases that do not
+   * know the field drop it.
    */
   readonly peerVersionMin: number;
 }
@@ -154,7 +157,7 @@ export class DataDirectory {
   /** Permanently assigns this node to a cluster. */
   form(cluster: Pick<Identity, "clusterId" | "clusterSecret" | "q" | "fork">): void {
     const { clusterId, clusterSecret, q, fork } = cluster;
-    const forked = fork && { fork, format: FORK_FORMAT };
+    const forked = fork && { fork, format: Math.max(this.identity.format, FORK_FORMAT) };
     this.write({ clusterId, clusterSecret, q, isFormed: true, ...forked });
   }
 
@@ -192,7 +195,16 @@ export class DataDirectory {
   noteCluster(known: Pick<Identity, "layoutVersion" | "hasOthers" | "peerVersionMin">): void {
     const { layoutVersion, hasOthers, peerVersionMin } = this.identity;
     const isSame = known.layoutVersion === layoutVersion && known.hasOthers === hasOthers;
-    if (!isSame || known.peerVersionMin !== peerVersionMin) this.writeIfPossible(known);
+    if (isSame && known.peerVersionMin <= peerVersionMin) return;
+    this.writeIfPossible({
+      ...known,
+      peerVersionMin: Math.max(known.peerVersionMin, peerVersionMin),
+    });
+  }
+
+  /** Ends the way back to an older release. The caller sees in `identity` whether the write has succeeded. */
+  refusePeersBefore(peerVersionMin: number): void {
+    if (!this.isReleased) this.writeIfPossible({ peerVersionMin, format: UPGRADED_FORMAT });
   }
 
   /**
@@ -325,7 +337,8 @@ function inFork(disk: Disk, identity: Identity, name: string): Identity {
   if (name === "" || identity.fork?.name === name) return identity;
   const { home, isFormed, fork } = identity;
   const isCopy = isFormed && !["", HOME_OF_LOSSES, disk.fileIdentity(LOCK_FILE)].includes(home);
-  if (isCopy) return { ...identity, ...forkOf(identity, name), format: FORK_FORMAT };
+  const format = Math.max(identity.format, FORK_FORMAT);
+  if (isCopy) return { ...identity, ...forkOf(identity, name), format };
   const state =
     home === ""
       ? "is empty"
@@ -352,9 +365,9 @@ export function readIdentity(disk: Disk): Identity | undefined {
   if (line === undefined) throw refused(`the checksum of ${IDENTITY_FILE} does not match`);
   const stored = fieldsOf(line);
   const format = Number(stored["format"]);
-  if (!(format >= 1 && format <= FORK_FORMAT))
+  if (!(format >= 1 && format <= UPGRADED_FORMAT))
     throw refused(
-      `its format ${format} is newer than this program's ${FORK_FORMAT}; nothing was changed`,
+      `its format ${format} is newer than this program's ${UPGRADED_FORMAT}; nothing was changed`,
     );
   return {
     format,
@@ -372,7 +385,7 @@ export function readIdentity(disk: Disk): Identity | undefined {
       stored["layoutVersion"] === undefined ? 0 : integerField(stored, "layoutVersion"),
     hasOthers: stored["hasOthers"] === true,
     peerVersionMin: typeof stored["peerVersionMin"] === "number" ? stored["peerVersionMin"] : 0,
-    ...(format === FORK_FORMAT && { fork: forkIn(stored) }),
+    ...((format === FORK_FORMAT || "forkName" in stored) && { fork: forkIn(stored) }),
   };
 }
 

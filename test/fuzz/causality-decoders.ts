@@ -35,6 +35,7 @@ import {
   arbitraryPart,
   arbitraryPayload,
   arbitraryRecord,
+  withWriteIds,
 } from "../support/models/arbitrary-record.ts";
 import { PUT } from "../harness/parts/one-node.ts";
 import { type Decoder, decoder } from "./decoder.ts";
@@ -74,7 +75,7 @@ const records: readonly Decoder[] = [
       "causality/actor.ts readNode",
       "causality/actor.ts readIncarnation",
     ],
-    valid: arbitraryRecord.map(bytesOf),
+    valid: fc.oneof(arbitraryRecord, withWriteIds(arbitraryRecord)).map(bytesOf),
     decode: (input) => {
       const abridged = decodeAbridged(input);
       const record = decodeRecord(input);
@@ -303,7 +304,7 @@ const tokens: readonly Decoder[] = [
   decoder({
     name: "head of a record",
     covers: ["causality/record-head.ts"],
-    valid: arbitraryRecord.map(bytesOf),
+    valid: fc.oneof(arbitraryRecord, withWriteIds(arbitraryRecord)).map(bytesOf),
     decode: (input) => new RecordHead().read(input, 0, input.length),
     refusals: ["decode"],
   }),

@@ -227,6 +227,7 @@ const messages: readonly Decoder[] = [
           isLastResort,
           isForCache: false,
           mayBeStored: false,
+          routeId: 0,
           ...(isStrong && { savedHlc }),
         };
         return writeAs16({ kind: "coordinate", bucket, key, request: plain, forwarder, ...flags });

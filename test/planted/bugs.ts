@@ -24,6 +24,7 @@ import { CLOCKS } from "./clock-bugs.ts";
 import { COLD } from "./cold-bugs.ts";
 import { CONNECTIONS } from "./connection-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
+import { DUPLICATE_BUGS } from "./duplicate-bugs.ts";
 import { FAILOVER_BUGS } from "./failover-bugs.ts";
 import { FALSE_ALARM_BUGS } from "./false-alarm-bugs.ts";
 import { FAULT_INJECTION_BUGS } from "./fault-injection-bugs.ts";
@@ -762,6 +763,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...TREES,
   ...LOAD,
   ...ATTEMPTS,
+  ...DUPLICATE_BUGS,
   ...CLAIM_BUGS,
   ...CONDITION_BUGS,
   ...CLOCKS,

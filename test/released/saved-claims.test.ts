@@ -18,7 +18,8 @@ testUnless(lackingHistory(RELEASE))(
     withDirectory(async (directory) => {
       const released = await checkOut(RELEASE, join(directory, "released"));
       let program = ROOT;
-      const checkoutOf = (index: number) => (index === RESTARTED ? program : ROOT);
+      // A node can go back only while another one has not been upgraded.
+      const checkoutOf = (index: number) => [ROOT, released, program][index];
       await withCluster(
         3,
         async (cluster) => {

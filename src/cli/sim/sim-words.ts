@@ -21,6 +21,7 @@ export const INVARIANTS: Readonly<Record<string, string>> = {
   S9: "an undamaged disk is intact after every crash",
   "quorum read": "a quorum read reflects every acknowledged write of its key",
   counts: "a counter with concurrent writers has all acknowledged increments, and none twice",
+  "sole writer": "a key with one writer has no siblings while at most one replica fails",
   "written once": "a strict quorum read has every acknowledged write, and no deleted key",
   "merged values": "a CRDT or a Redis collection has each acknowledged change, and none twice",
   linearizable: "the calls on a strong key have one order that explains all their results",

@@ -24,7 +24,7 @@ import {
   type LinkOutcome,
   type LinkWord,
   type LinkedState,
-  MERGES_TOUCHES,
+  IS_ABLE,
   type Offered,
   linkOutcomes,
   linkWords,
@@ -53,6 +53,8 @@ export class FarCluster {
   why = "";
   /** The cluster has said so. A release before 0.5.0 would ignore the later expiry of a touch. */
   #mergesTouches = false;
+  /** The cluster has said so, and then cannot go back to a release that does not. */
+  readsWriteIds = false;
   /** Called when the link comes up. */
   onUp: () => void = () => undefined;
   /** Called after each successful greeting while the link is up. */
@@ -107,9 +109,8 @@ export class FarCluster {
       try {
         const answer = await this.#ask({ kind: "greet", looks }, GREET_TIMEOUT_MS);
         const greeting = GREETING.decode(answer);
-        this.#mergesTouches ||= MERGES_TOUCHES.decode(
-          await this.#ask({ kind: "touches" }, GREET_TIMEOUT_MS),
-        );
+        this.#mergesTouches ||= await this.#isAbleTo("touches");
+        this.readsWriteIds ||= await this.#isAbleTo("ids");
         this.#met(greeting);
         return greeting;
       } catch (thrown) {
@@ -119,6 +120,10 @@ export class FarCluster {
     }
     this.#become("down", why);
     return undefined;
+  }
+
+  async #isAbleTo(kind: "touches" | "ids"): Promise<boolean> {
+    return IS_ABLE.decode(await this.#ask({ kind }, GREET_TIMEOUT_MS));
   }
 
   #met(greeting: Greeting): void {
@@ -204,7 +209,8 @@ export class FarCluster {
       const post = this.#outbound.post(origin, path, question, timeoutMs);
       const { status, body } = await this.#whileUp(post);
       if (status === 200) return body;
-      if (status === 400 && ask.kind === "touches") return MERGES_TOUCHES.encode(false);
+      if (status === 400 && (ask.kind === "touches" || ask.kind === "ids"))
+        return IS_ABLE.encode(false);
       throw new FarFailure(`${origin} responds with ${status}${reasonFor(status, origin, body)}`);
     } catch (thrown) {
       // A concurrent request may have switched the address already.

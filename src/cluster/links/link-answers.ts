@@ -14,7 +14,7 @@ import {
   type LinkOutcome,
   type LinkQuestion,
   type LinkedState,
-  MERGES_TOUCHES,
+  IS_ABLE,
   linkOutcomes,
   linkWords,
 } from "./link-messages.ts";
@@ -22,7 +22,7 @@ import type { LinkTable } from "./link-table.ts";
 import type { OwnersWord } from "./owners-word.ts";
 
 type NodeParts = NodeWith<
-  "identity" | "config" | "clock" | "warnings" | "buckets" | "cluster" | "nowMs"
+  "identity" | "config" | "clock" | "warnings" | "buckets" | "cluster" | "upgrade" | "nowMs"
 >;
 
 /** The number of states of one message that are merged concurrently. */
@@ -53,7 +53,8 @@ export class LinkAnswers {
     const question = readSent(() => LINK_QUESTION.decode(body));
     const { ask } = question;
     if (ask.kind === "greet") return GREETING.encode(await this.#greeting(bucketName, ask.looks));
-    if (ask.kind === "touches") return MERGES_TOUCHES.encode(true);
+    if (ask.kind === "touches") return IS_ABLE.encode(true);
+    if (ask.kind === "ids") return IS_ABLE.encode(this.#node.upgrade.finishIfPossible());
     this.#expectLinked(bucketName, question);
     const { linkTimeoutMs } = this.#node.config;
     const bucket = this.#node.buckets.served(bucketName);

@@ -7,6 +7,7 @@
  *   read     read this key from a quorum
  *   forget   may these tombstones be garbage-collected?       one word for each: `same` for yes, `later` for no
  *   touches  do all your nodes merge touches?                 a release before 0.5.0 responds with HTTP 400
+ *   ids      do all your nodes read write ids?                a release before 0.13.0 responds with HTTP 400
  *
  * Keys are sent without their partition, because the other cluster may have a different number of partitions.
  *
@@ -75,6 +76,7 @@ const ASK = variants(
     read: [4, struct({ key })],
     forget: [5, struct({ keys: list(OFFERED, COLLECT_KEYS_MAX) })],
     touches: [6, struct({})],
+    ids: [7, struct({})],
   },
   "question of a linked cluster",
 );
@@ -122,6 +124,6 @@ export type LinkOutcome = (typeof OUTCOMES)[number];
 export const linkOutcomes = (count: number): Message<readonly LinkOutcome[]> =>
   message(answers(choice(OUTCOMES, "outcome"), count), VERSION);
 
-export const MERGES_TOUCHES: Message<boolean> = message(flag, VERSION);
+export const IS_ABLE: Message<boolean> = message(flag, VERSION);
 
 export const LINKED_COPY: Message<Uint8Array | undefined> = message(optional(bytes), VERSION);

@@ -58,7 +58,7 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     this.#answers = new LinkAnswers(node, clients, collector, owners, this.#table);
     this.topics = { link: (body) => owners.answer(body) };
     collector.others = this;
-    clients.replicated.linked = this;
+    clients.replicated.link(this);
   }
 
   start(): void {
@@ -83,6 +83,11 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
         ? "this node has no running link for the bucket"
         : `${clusters.join(", ")} cannot be reached now`;
     throw new HutchError("unavailable", `Cannot ask each cluster: ${why}`, { data: { clusters } });
+  }
+
+  readWriteIds({ name }: Bucket): boolean {
+    const links = this.#table.of(name);
+    return links.length > 0 && links.every(({ far }) => far.readsWriteIds);
   }
 
   tell(
@@ -196,15 +201,22 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
       throw new HutchError("link-conflict", `Cannot link bucket "${bucketName}": ${WHY_FORKED}`);
     if (this.#node.ports.outbound === undefined)
       throw new HutchError("not-implemented", "Cannot link: this node has no way to others");
-    if (isMerging || (await this.#clients.buckets.isUntouched(bucketName))) return;
-    await Promise.all(added.map((link) => this.#expectNoMerge(bucketName, link)));
+    if (await this.#clients.buckets.isUntouched(bucketName)) return;
+    await Promise.all(added.map((link) => this.#expectReady(bucketName, link, isMerging)));
   }
 
-  async #expectNoMerge(bucketName: string, link: string): Promise<void> {
+  async #expectReady(bucketName: string, link: string, isMerging: boolean): Promise<void> {
     const { outbound } = this.#node.ports;
     const far = new FarCluster(this.#node, outbound!, bucketName, link, undefined);
     far.greetings.stop();
-    const greeting = await far.greet(true);
+    const greeting = await far.greet(!isMerging);
+    if (greeting !== undefined && this.#node.upgrade.isFinished && !far.readsWriteIds)
+      throw new HutchError(
+        "link-conflict",
+        `Cannot link bucket "${bucketName}" to ${link}: a node there runs an older version, ` +
+          "which cannot read the keys of this cluster; upgrade it first",
+      );
+    if (isMerging) return;
     if (greeting === undefined)
       throw new HutchError("unavailable", `Cannot link bucket "${bucketName}": ${far.why}`);
     if (far.state !== "refused") {

@@ -78,7 +78,7 @@ export class NodeMembership implements Mechanism {
       (gapMs) => this.paused(gapMs),
       (lateMs) => {
         this.delay.beat(lateMs);
-        node.cluster.steadiness.beat(node.view);
+        node.cluster.steadiness.beat(node.view, node.cluster.aside.has(node.id));
       },
     );
     this.gossip = new GossipService(node, peers, datagrams, this.guard);

@@ -4,6 +4,7 @@
  *   flags varint   `FLAGS`
  *   forwarder      node 8 | layout version varint | digest | ticket varint, if it has one
  *   savedHlc       varint, if it has one
+ *   route id       u32, if it has one
  *   bucket text | key bytes | write (`peer-codec-write.ts`)
  *
  * A new flag takes the next bit, and a line each in `flagsOf` and `decodeCoordinate`. A write that has it is refused on
@@ -36,6 +37,7 @@ export const FLAGS = {
   isOverQuota: 1 << 6,
   savedHlc: 1 << 7,
   replacesCrdt: 1 << 8,
+  routeId: 1 << 9,
 } as const;
 const FLAGS_MAX = 2 ** Object.keys(FLAGS).length - 1;
 
@@ -49,6 +51,7 @@ export function flagsOf(message: CoordinateMessage): number {
     (message.isForCache ? FLAGS.isForCache : 0) |
     (message.isLastResort ? FLAGS.isLastResort : 0) |
     (message.mayBeStored ? FLAGS.mayBeStored : 0) |
+    (message.routeId === 0 ? 0 : FLAGS.routeId) |
     (request.isFirstAttempt ? FLAGS.isFirstAttempt : 0) |
     (request.isOnlyForSmall ? FLAGS.isOnlyForSmall : 0) |
     (request.isOverQuota ? FLAGS.isOverQuota : 0) |
@@ -60,6 +63,7 @@ export function encodeCoordinate(writer: ByteWriter, message: CoordinateMessage)
   writer.varint(flagsOf(message));
   if (message.forwarder !== undefined) encodeForwarder(writer, message.forwarder);
   if (message.savedHlc !== undefined) writer.varint(message.savedHlc);
+  if (message.routeId !== 0) writer.u32(message.routeId);
   writeText(writer, message.bucket);
   writer.bytes(message.key);
   encodeWriteRequest(writer, message.request);
@@ -77,6 +81,7 @@ export function decodeCoordinate(reader: ByteReader): CoordinateMessage {
   if (flags > FLAGS_MAX) throw new DecodeError(`Cannot read write: ${flags} has unknown flags`);
   const forwarder = (flags & FLAGS.forwarder) === 0 ? undefined : decodeForwarder(reader);
   const savedHlc = (flags & FLAGS.savedHlc) === 0 ? undefined : reader.varint();
+  const routeId = (flags & FLAGS.routeId) === 0 ? 0 : decodeRouteId(reader);
   const bucket = BUCKET.read(reader);
   const key = reader.view();
   const request = decodeWriteRequest(reader);
@@ -94,7 +99,14 @@ export function decodeCoordinate(reader: ByteReader): CoordinateMessage {
     isForCache: (flags & FLAGS.isForCache) !== 0,
     isLastResort: (flags & FLAGS.isLastResort) !== 0,
     mayBeStored: (flags & FLAGS.mayBeStored) !== 0,
+    routeId,
   };
+}
+
+function decodeRouteId(reader: ByteReader): number {
+  const routeId = reader.u32();
+  if (routeId === 0) throw new DecodeError("Cannot read write: its route has the id 0");
+  return routeId;
 }
 
 export function decodeForwarder(reader: ByteReader): Forwarder {

@@ -113,6 +113,7 @@ export interface CoordinateMessage extends Traced {
   readonly mayBeStored: boolean;
   /** As in `PendingWrite`. */
   readonly savedHlc?: number | undefined;
+  readonly routeId: number;
 }
 
 /** A replica that forwards a write, and offers to count towards its quorums (`replicated/forwarding-replica.ts`). */

@@ -41,7 +41,7 @@ const EXPRESSED_IF_STRONG =
 const EXPRESSED =
   FLAGS.forwarder | FLAGS.isForCache | FLAGS.isLastResort | FLAGS.isOverQuota | FLAGS.replacesCrdt;
 /** The write is decided correctly without these. The first two are lost only beside their neighbour in the table. */
-const ADVISORY = FLAGS.isFirstAttempt | FLAGS.isOnlyForSmall | FLAGS.mayBeStored;
+const ADVISORY = FLAGS.isFirstAttempt | FLAGS.isOnlyForSmall | FLAGS.mayBeStored | FLAGS.routeId;
 
 const CODES = { plain: 4, lastResort: 25, firstAttempt: 27 } as const;
 const STRONG = { code: 12, format: 1, write: 4, restore: 7 } as const;
@@ -117,7 +117,7 @@ export function decodeStrongWriteOf16(body: Uint8Array): CoordinateMessage | und
   };
   const savedHlc = code === STRONG.restore ? reader.varint() : undefined;
   reader.expectEnd();
-  return { kind: "coordinate", ...write, savedHlc, ...flags };
+  return { kind: "coordinate", ...write, savedHlc, ...flags, routeId: 0 };
 }
 
 /** True if the sender expects `strongReplyAs16`, with the whole record. */
@@ -157,7 +157,12 @@ export function decodeWriteOf16(code: number, reader: ByteReader): CoordinateMes
   request.isFirstAttempt = code === CODES.firstAttempt;
   const isForCache = request.consistency.n === CACHES_ONLY.n;
   if (isForCache) request.consistency = levelConsistency("ONE", 1, false);
-  const flags = { isForCache, isLastResort: code === CODES.lastResort, mayBeStored: false };
+  const flags = {
+    isForCache,
+    isLastResort: code === CODES.lastResort,
+    mayBeStored: false,
+    routeId: 0,
+  };
   return { kind: "coordinate", bucket, key, request, forwarder, ...flags };
 }
 

@@ -12,6 +12,7 @@ import { LargeValues } from "./large-values.ts";
 import { LinkedCluster } from "./linked-cluster.ts";
 import { onceKeys } from "./once-keys.ts";
 import { OrdinaryKeys } from "./ordinary-keys.ts";
+import { SoleWriters } from "./sole-writers.ts";
 import type { Stage } from "./stage.ts";
 import { strongKeys } from "./strong-keys.ts";
 import { watches } from "./watches.ts";
@@ -20,7 +21,7 @@ import type { WorkloadRun } from "./workload-run.ts";
 type Workloads = (stage: Stage, part: PlannedFeature) => readonly WorkloadRun[];
 
 const WORKLOADS: Readonly<Record<FeatureName, Workloads>> = {
-  keys: (stage, part) => [onceKeys(stage, part)],
+  keys: (stage, part) => [onceKeys(stage, part), new SoleWriters(stage, part)],
   crdts: (stage, part) => [new Crdts(stage, part)],
   strong: (stage, part) => [strongKeys(stage, part)],
   large: (stage, part) => [new LargeValues(stage, part)],

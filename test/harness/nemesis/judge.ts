@@ -22,11 +22,14 @@ import {
   checkSessionWrites,
   checkSessions,
 } from "../../../src/checkers/order.ts";
+import { checkSoleWriters } from "../../../src/checkers/sole-writer.ts";
 import { checkVersions } from "../../../src/checkers/versions.ts";
 import { checkProgress } from "../../../src/checkers/progress.ts";
 import { type EnduranceEvidence, judgeEndurance } from "./endurance/verdict.ts";
+import { circumstancesOf } from "./circumstances.ts";
 import { type KeyCalls, type Verdict, checkShare, judgeKeys } from "./key-calls.ts";
 import type { Disturbance } from "./machine.ts";
+import type { FaultSpan } from "./nemesis.ts";
 import { forgetSecondMints } from "./second-mints.ts";
 
 /** What a busy machine of two cores may keep a process from its time, besides what the checkers allow. */
@@ -48,6 +51,7 @@ export interface Evidence extends AtRest {
   readonly history: History;
   /** By node. */
   readonly disturbances: Readonly<Record<string, readonly Disturbance[]>>;
+  readonly faults?: readonly FaultSpan[];
   readonly waits: readonly Waited[];
   readonly strong: KeyCalls;
   /** The run had only faults under which the cluster has to make progress. */
@@ -69,6 +73,7 @@ export function judge(evidence: Evidence): Verdict {
     ...evidence.observed,
     ...parts.flatMap((part) => part.violations),
     ...judgeHistory(history),
+    ...checkSoleWriters(history, circumstancesOf(evidence)),
     ...(evidence.isGray ? checkProgress(history) : []),
     ...checkAnswered(waits.map((own) => ({ ...own, timeoutMs: own.timeoutMs + SCHEDULING_MS }))),
     ...explained.flatMap(([key, seen]) => checkEqualOwners(key, seen)),

@@ -5,12 +5,14 @@
  * enough to be judged. A few go to keys of any earlier window, which have lain in tables, hints and trees meanwhile.
  */
 import { Prng } from "../../../src/base/prng.ts";
+import { SOLE_WRITER } from "../../../src/checkers/sole-writer.ts";
 import type { PlannedClient, Step } from "../../../src/simulator/plan.ts";
 import {
   BUCKETS,
   DEFAULT_WORKLOAD,
   STEPS_PER_CLIENT_MAX,
   drawClient,
+  drawSoleWriter,
   type Workload,
 } from "../../../src/simulator/workload.ts";
 
@@ -54,6 +56,15 @@ export function drawClients(
     };
     const client = drawClient(prng.fork("steps"), name, workload, durationMs);
     return { ...client, steps: client.steps.map((step) => withLateKey(step, drawKey)) };
+  });
+}
+
+const SOLE_WRITERS = 2;
+
+export function drawSoleWriters(seed: string, durationMs: number): readonly PlannedClient[] {
+  return Array.from({ length: SOLE_WRITERS }, (_, at) => {
+    const name = `${SOLE_WRITER}${at + 1}`;
+    return drawSoleWriter(new Prng(`nemesis/${seed}/${name}`), name, durationMs);
   });
 }
 

@@ -28,6 +28,8 @@ export interface NemesisOptions {
   readonly tell: (line: string) => void;
 }
 
+export type FaultSpan = Disturbance & Pick<Fault, "kind" | "nodes">;
+
 export class Nemesis {
   /** What was done. */
   readonly counts = new Map<string, number>();
@@ -36,7 +38,7 @@ export class Nemesis {
   /** What the nemesis itself could not do. */
   readonly failures: string[] = [];
   /** From each fault's beginning to its repair. */
-  readonly spans: Disturbance[] = [];
+  readonly spans: FaultSpan[] = [];
   private readonly options: NemesisOptions;
   private readonly timers: NodeJS.Timeout[] = [];
   private readonly underWay = new Set<Promise<void>>();
@@ -74,7 +76,7 @@ export class Nemesis {
       this.failures.push(`${describeFault(fault)}: ${String(thrown)}`);
     });
     const kept = done.then(() => {
-      this.spans.push({ fromMs, toMs: this.options.nowMs() });
+      this.spans.push({ kind: fault.kind, nodes: fault.nodes, fromMs, toMs: this.options.nowMs() });
       this.underWay.delete(kept);
     });
     this.underWay.add(kept);

@@ -15,7 +15,7 @@ import { SmallDisk } from "./disks.ts";
 import { Endurance } from "./endurance/endurance.ts";
 import { saveEvidence } from "./history-file.ts";
 import type { AtRest, Evidence } from "./judge.ts";
-import { BUCKETS, drawClients } from "./load.ts";
+import { BUCKETS, drawClients, drawSoleWriters } from "./load.ts";
 import { Machine } from "./machine.ts";
 import { NamespaceNetwork } from "./namespaces.ts";
 import { Nemesis } from "./nemesis.ts";
@@ -176,6 +176,7 @@ class Run {
       ...this.atRest,
       history: this.history,
       disturbances,
+      faults: nemesis.spans,
       waits: this.waits,
       strong: strong.calls(),
       isGray: this.options.plan.faults.every(({ kind }) => GRAY_KINDS.includes(kind)),
@@ -250,7 +251,9 @@ class Run {
     );
     const shared = { world, history, buckets: BUCKETS, untilMs, waits, wasDisturbed };
     const parts = [
-      ...plans.map((own) => new ClientRun({ ...shared, plan: own }).run()),
+      ...[...plans, ...drawSoleWriters(plan.seed, plan.durationMs)].map((own) =>
+        new ClientRun({ ...shared, plan: own }).run(),
+      ),
       strong.run(untilMs),
       this.endurance?.redis.run(untilMs),
       this.endurance?.watch(machines, untilMs),

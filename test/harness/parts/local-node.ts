@@ -121,6 +121,7 @@ export class TestDirectory implements NodeDirectory {
       nodeId: new Uint8Array([1, 2, 3, 4, 5, 6, 7, 8]),
       generation: 1,
       incarnation: 1,
+      peerVersionMin: 0,
       clusterId: new Uint8Array(16).fill(7),
       clusterSecret: new Uint8Array(16).fill(9),
       q: 16,
@@ -139,6 +140,8 @@ export class TestDirectory implements NodeDirectory {
   forget(): void {}
 
   settle(): void {}
+
+  refusePeersBefore(): void {}
 
   identityOfSnapshot(): Uint8Array {
     return this.identity.nodeId;

@@ -1,6 +1,6 @@
 /** Scenarios with touches, in each kind of bucket. The seed draws their nodes and delays. */
 import { spyOn } from "bun:test";
-import { MERGES_TOUCHES } from "../../../src/cluster/links/link-messages.ts";
+import { IS_ABLE } from "../../../src/cluster/links/link-messages.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { LinkedClusters, SHOP } from "../../support/linked-clusters.ts";
@@ -363,7 +363,7 @@ function crossesALink(seed: number): void {
 function waitsForALinkedCluster(seed: number): void {
   const linked = new LinkedClusters(`touch/${seed}`);
   const [near, far] = linked.sides;
-  using older = spyOn(MERGES_TOUCHES, "decode").mockReturnValue(false);
+  using older = spyOn(IS_ABLE, "decode").mockReturnValue(false);
   const { text } = linked.patch(near, { links: [linked.linkTo(far)] });
   linked.world.run(5000);
   const told = text + near.request(0, "/v1/links").text;

@@ -92,6 +92,28 @@ const arbitraryPiece: fc.Arbitrary<Payload> = fc
   )
   .map(([payload, piece]) => ({ ...payload, ...piece }));
 
+const writeId = fc.integer({ min: 1, max: 2 ** 31 - 1 });
+const replaced = fc
+  .array(fc.record({ id: writeId, hlc: counter }), { minLength: 1, maxLength: 3 })
+  .map((writes) => writes.sort((a, b) => a.hlc - b.hlc));
+const arbitraryIdentity = fc.oneof(
+  fc.record({ writeId }),
+  fc.record({ writeId, duplicates: fc.record({ isRepeat: fc.boolean(), replaced }) }),
+  fc.record({ duplicates: fc.record({ isRepeat: fc.constant(false), replaced }) }),
+);
+
+/** A state as a node stores it. An export has no write ids. */
+export const withWriteIds = (records: fc.Arbitrary<Record>): fc.Arbitrary<Record> =>
+  fc.tuple(records, arbitraryIdentity).map(([record, identity]) =>
+    record.map((entry) => ({
+      ...entry,
+      values: entry.values.map(({ counter, payload }) => ({
+        counter,
+        payload: payload.piece === undefined ? { ...payload, ...identity } : payload,
+      })),
+    })),
+  );
+
 export const arbitraryPayload = fc.oneof(
   { weight: 3, arbitrary: arbitraryValue },
   arbitraryTombstone,

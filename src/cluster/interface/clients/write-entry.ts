@@ -79,6 +79,7 @@ export class WriteEntry {
           : { ...gate.pendingRestore(bucket, key, request, mintMs), savedHlc };
       const kind = write.place.bucket.kind.name;
       if (isForCache && kind !== "cache") throw kindIsChanging(bucket);
+      write.routeId = message.routeId;
       const isPlain = !isLastResort && !mayBeStored && forwarder === undefined;
       const offered = isPlain ? write : { ...write, isLastResort, mayBeStored, forwarder };
       protocols[kind].writeForwarded(offered, admitted);

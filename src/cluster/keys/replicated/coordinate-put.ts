@@ -38,10 +38,12 @@ import {
 } from "../request/pending-write.ts";
 import type { Coordination } from "./coordination.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
+import type { LinkedClusters } from "./linked-clusters.ts";
 import { ReadBeforeWrite } from "./read-before-write.ts";
 import { expectClaimHeld } from "./recall-attempt.ts";
 import { ReplicationPlan, type StandIn } from "./replication-plan.ts";
 import { Replication, type TicketHolder, type Version } from "./replication.ts";
+import { attemptOf } from "./write-identity.ts";
 import {
   type Phase,
   type Wait,
@@ -72,6 +74,8 @@ export class WriteCoordination {
   readonly fallbackActor: FallbackActor;
   readonly readFirst: ReadBeforeWrite;
   readonly early: EarlyResponses;
+  /** `undefined` if the node cannot link buckets. */
+  linked: LinkedClusters | undefined = undefined;
 
   constructor(shared: Coordination, fallbackActor: FallbackActor) {
     this.node = shared.node;
@@ -226,6 +230,7 @@ class LocalWrite implements Decision, Waiter<void> {
     const { time, data } = this.#node;
     const { place, request } = this.#write;
     this.#nowMs = time.trusted.nowMsForWrite();
+    plan.attempt = attemptOf(this.#node, this.#here.linked, this.#write, this.#set);
     if (request.condition.kind === "command") plan.readAgeMs = ageOfRead(this.#node, this.#write);
     else if (request.kind === "put") this.#followFastestClock();
     try {

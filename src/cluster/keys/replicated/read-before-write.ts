@@ -16,9 +16,10 @@ import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { type PendingWrite, inTime } from "../request/pending-write.ts";
 import { isRefusal, isSuspectState } from "../../local/replica/replica-rules.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 
-type NodeParts = NodeWith<"store" | "data" | "work" | "nowMs">;
+type NodeParts = NodeWith<"store" | "clock" | "cluster" | "data" | "work" | "nowMs">;
 
 export class ReadBeforeWrite {
   readonly #shared: Coordination;
@@ -34,8 +35,19 @@ export class ReadBeforeWrite {
    * without a context deletes the values that a quorum holds. Neither a session's earlier writes nor the single dots of
    * the context may become siblings of this write.
    */
-  isNeeded(write: PendingWrite): boolean {
-    return alwaysReadsFirst(write.request) || this.#mayBeTouched(write) || this.#lacksDots(write);
+  isNeeded(write: PendingWrite, set: ReplicaSet): boolean {
+    if (alwaysReadsFirst(write.request) || this.#mayBeTouched(write)) return true;
+    return this.#mayLackReplaced(write, set) || this.#lacksDots(write);
+  }
+
+  /**
+   * A blind put replaces what its coordinator holds. The first replica has coordinated the earlier ones itself, unless
+   * it has been away. Any other coordinator may lack the last acknowledged value, which would stay as a sibling.
+   */
+  #mayLackReplaced(write: PendingWrite, { owners, view }: ReplicaSet): boolean {
+    if (!replacesBlindly(write)) return false;
+    const isFirst = owners[0] === view.self && write.mayBeStored !== true;
+    return !isFirst || !this.#node.cluster.steadiness.isSteadyCoordinator(view);
   }
 
   #lacksDots(write: PendingWrite): boolean {
@@ -90,9 +102,14 @@ export class ReadBeforeWrite {
     if (value !== undefined) await this.#join(write, value);
   }
 
-  /** Conditions and strict deletes require the quorum. Other deletes continue with the replicas that were reached. */
+  /** Conditions and strict deletes require the quorum. Other writes continue with the replicas that were reached. */
   async #readQuorum(write: PendingWrite): Promise<Uint8Array | undefined> {
-    const { place, request, deadlineMonoMs } = write;
+    const { place, request } = write;
+    const isOptional = this.#isOptional(write);
+    // Such a read leaves the put half of its time.
+    const deadlineMonoMs = isOptional
+      ? (this.#node.clock.monoMs() + write.mintByMonoMs) / 2
+      : write.deadlineMonoMs;
     const { n, isSloppy } = request.consistency;
     const r = quorumOf(n);
     const pr = isSloppy && !dependsOnStored(request) ? 0 : r;
@@ -106,9 +123,15 @@ export class ReadBeforeWrite {
       return (await gatherQuorum(this.#shared, place, options)).value;
     } catch (thrown) {
       const needsQuorum = dependsOnStored(request) || (!isSloppy && request.consistency.w >= r);
-      if (needsQuorum || !(thrown instanceof HutchError)) throw thrown;
+      if ((needsQuorum && !isOptional) || !(thrown instanceof HutchError)) throw thrown;
       return undefined;
     }
+  }
+
+  /** True if the read only spares a blind put a sibling. */
+  #isOptional(write: PendingWrite): boolean {
+    const { request } = write;
+    return replacesBlindly(write) && !(alwaysReadsFirst(request) || this.#lacksDots(write));
   }
 
   /**
@@ -135,6 +158,14 @@ export class ReadBeforeWrite {
     if (dependsOnStored(request) && !knowsAll(this.#held(place), shown))
       throw unavailable("write", 0, request.consistency.w);
   }
+}
+
+/** True for a put that is meant to replace all acknowledged values without naming them. */
+function replacesBlindly({ request, place }: PendingWrite): boolean {
+  const { kind, context, condition, consistency } = request;
+  if (kind !== "put" || context !== "" || condition.kind !== "none") return false;
+  const { conflicts, blindPut } = place.bucket.properties;
+  return consistency.w > 1 && conflicts === "siblings" && blindPut === "supersede";
 }
 
 /** True whatever the coordinator holds. A put with `keep` would copy an expiry that a missed touch has extended. */

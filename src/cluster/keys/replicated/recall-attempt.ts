@@ -84,6 +84,8 @@ export async function recallElsewhere(
     lookup.unaware.includes(owner) || (claim === undefined && lookup.spared.includes(owner));
   if (request.isFirstAttempt !== true && !set.owners.every(isCleared))
     node.work.incompleteLookups++;
+  if (request.isFirstAttempt !== true && lookup.countUnaware(set.owners) < set.owners.length)
+    write.mayBeStored = true;
 }
 
 /** The last check before the version is assigned, with no wait in between. A cancelled attempt can still replay. */

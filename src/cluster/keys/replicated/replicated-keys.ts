@@ -22,12 +22,11 @@ import { FallbackActor, LEASE } from "./fallback-actor.ts";
 import { importState } from "./import-state.ts";
 import type { LinkedClusters } from "./linked-clusters.ts";
 import { TouchRoute, touchState } from "./touch-state.ts";
+import { nameRoute } from "./write-identity.ts";
 
 export class ReplicatedKeys implements KeyProtocol {
   readonly reads: ClientReads;
   readonly fallbackActor: FallbackActor;
-  /** `undefined` if the node cannot link buckets. */
-  linked: LinkedClusters | undefined = undefined;
   readonly #shared: Coordination;
   readonly #here: WriteCoordination;
 
@@ -38,6 +37,10 @@ export class ReplicatedKeys implements KeyProtocol {
     shared.node.data.state.afterDamage(LEASE, () => this.fallbackActor.leaseAnew());
     shared.node.data.state.afterRestore(LEASE, () => this.fallbackActor.leaseAnew());
     this.#here = new WriteCoordination(shared, this.fallbackActor);
+  }
+
+  link(clusters: LinkedClusters): void {
+    this.#here.linked = clusters;
   }
 
   get topics(): Topics {
@@ -64,21 +67,21 @@ export class ReplicatedKeys implements KeyProtocol {
     key: Uint8Array,
     request: ReadRequest,
   ): Promise<ReadResult> {
-    await this.linked?.bring(place.bucket, key, request.timeoutMs);
+    await this.#here.linked?.bring(place.bucket, key, request.timeoutMs);
     const answer = await this.reads.read(place, request);
     answer.freshness = -1;
     return answer;
   }
 
   write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
-    if (write.request.kind === "touch") settle(waiter, this.#touch(write));
-    else if (write.place.bucket.properties.links.length > 0)
-      settle(waiter, this.#writeLinked(write));
+    if (write.request.kind === "touch") return settle(waiter, this.#touch(write));
+    nameRoute(this.#shared.node, write);
+    if (write.place.bucket.properties.links.length > 0) settle(waiter, this.#writeLinked(write));
     else new ReplicatedRoute(this.#here, write, waiter).begin();
   }
 
   async #touch(write: PendingWrite): Promise<CoordinatedWrite> {
-    const linked = write.place.bucket.properties.links.length > 0 ? this.linked : undefined;
+    const linked = write.place.bucket.properties.links.length > 0 ? this.#here.linked : undefined;
     if (write.request.consistency.level === "EACH_QUORUM") linked?.expectAll(write.place.bucket);
     const touched = await promised<CoordinatedWrite>((waiter) =>
       new TouchRoute(this.#shared.node, write, () => this.#touchHere(write), waiter).begin(),
@@ -99,10 +102,10 @@ export class ReplicatedKeys implements KeyProtocol {
 
   async #writeLinked(write: PendingWrite): Promise<CoordinatedWrite> {
     if (write.request.consistency.level === "EACH_QUORUM")
-      this.linked?.expectAll(write.place.bucket);
+      this.#here.linked?.expectAll(write.place.bucket);
     const written = await this.#routed(write);
     // A write that only fallback nodes hold is sent to other clusters once a replica has it.
-    if (written.acks.primary > 0) await this.linked?.tell(write, written);
+    if (written.acks.primary > 0) await this.#here.linked?.tell(write, written);
     return written;
   }
 

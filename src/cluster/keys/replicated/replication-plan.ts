@@ -6,6 +6,7 @@
  * fallback node gets a hint. If none is left, or the request is strict, this node keeps the hint itself.
  */
 import type { Actor } from "../../../causality/actor.ts";
+import { type Attempt, ONLY_ATTEMPT } from "../../../causality/duplicates.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { dependsOnStored } from "../../../quorum/operation.ts";
@@ -47,6 +48,7 @@ export class ReplicationPlan implements MintPlan {
   readonly before: Record | undefined;
   readonly shared: SharedBatch | undefined;
   readAgeMs = 0;
+  attempt: Attempt = ONLY_ATTEMPT;
   readonly #hints: HintStore;
   #own: ActingReplica | undefined = undefined;
   #hintsInBatch = 0;

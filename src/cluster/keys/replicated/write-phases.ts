@@ -120,7 +120,7 @@ export function askOtherReplicas(
   const { holders, hasSelf } = set;
   if (holders.length === 1) return undefined;
   const { request } = write;
-  const mustRead = hasSelf && here.readFirst.isNeeded(write);
+  const mustRead = hasSelf && here.readFirst.isNeeded(write, set);
   const isNew = hasSelf && !mustRead && isTakenAsNew(here.node, request);
   const mustRecall = request.idempotencyKey !== "" && !isNew;
   const reading =

@@ -87,6 +87,7 @@ export class ForwardedWrite implements Waiter<PeerReply> {
       isLastResort: this.#write.isLastResort === true,
       mayBeStored: this.#write.mayBeStored === true,
       savedHlc,
+      routeId: this.#write.routeId,
       trace: request.trace,
     };
     this.#startedMs = this.#node.clock.monoMs();

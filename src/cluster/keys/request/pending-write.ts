@@ -23,7 +23,9 @@ export interface PendingWrite {
   /** The write may not be passed on: a replica that stands aside coordinates it anyway, and a strong one leads. */
   readonly isLastResort?: boolean;
   /** An earlier candidate of its route may have stored the write. Only a hint: a node of version 16 does not tell. */
-  readonly mayBeStored?: boolean;
+  mayBeStored?: boolean;
+  /** The same at every coordinator that the route reaches (`replicated/write-identity.ts`); 0 for none. */
+  routeId: number;
   readonly forwarder?: Forwarder | undefined;
 }
 
@@ -38,7 +40,7 @@ export function pendingWrite(
   const deadlineMonoMs = nowMs + request.timeoutMs;
   const mintByMonoMs = nowMs + mintWithinMs;
   const mintByWallMs = clock.wallMs() + mintWithinMs;
-  return { place, key, request, deadlineMonoMs, mintByMonoMs, mintByWallMs };
+  return { place, key, request, deadlineMonoMs, mintByMonoMs, mintByWallMs, routeId: 0 };
 }
 
 /** Also true if the time has passed while this machine was suspended. */

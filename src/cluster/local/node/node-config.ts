@@ -57,6 +57,8 @@ export interface NodeIdentity extends ClusterIds {
   readonly clusterSecret: Uint8Array;
   /** The number of partitions, which is fixed for the lifetime of the cluster. */
   readonly q: number;
+  /** The oldest protocol version that this node accepts, unless that of its release is later. */
+  readonly peerVersionMin: number;
 }
 
 /** The store of this node's identity. `DataDirectory` implements it, and this layer does not import that class. */
@@ -76,6 +78,8 @@ export interface NodeDirectory {
   forget(): void;
   /** A lost state of this node had `generation`. The next start exceeds it, and treats the directory as a copy. */
   skipGeneration(generation: number): void;
+  /** Raises `peerVersionMin` for good, unless the disk refuses that now. */
+  refusePeersBefore(version: number): void;
   /** Undoes `forget`. */
   settle(): void;
   /** The content of the IDENTITY file of a snapshot. */

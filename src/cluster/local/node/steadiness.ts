@@ -18,14 +18,16 @@ export class Steadiness {
   /** The monotonic clock stops while the machine is suspended. */
   #beatWallMs = -Infinity;
   #steadyFromMs = Infinity;
+  #asideMs = -Infinity;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** To be called by a timer that is much more frequent than `PAUSE_MS_MAX`. */
-  beat(view: ClusterView): void {
+  beat(view: ClusterView, isAside: boolean): void {
     const nowMs = this.#clock.monoMs();
+    if (isAside) this.#asideMs = nowMs;
     if (this.#isDisturbed(view, nowMs)) this.#steadyFromMs = nowMs + STEADY_AFTER_MS;
     this.#view = view;
     this.#beatMonoMs = nowMs;
@@ -35,6 +37,11 @@ export class Steadiness {
   isSteady(view: ClusterView): boolean {
     const nowMs = this.#clock.monoMs();
     return nowMs >= this.#steadyFromMs && !this.#isDisturbed(view, nowMs);
+  }
+
+  /** Also false after this node has stood aside, because others have coordinated its keys meanwhile. */
+  isSteadyCoordinator(view: ClusterView): boolean {
+    return this.isSteady(view) && this.#beatMonoMs >= this.#asideMs + STEADY_AFTER_MS;
   }
 
   #isDisturbed(view: ClusterView, nowMs: number): boolean {

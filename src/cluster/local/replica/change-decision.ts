@@ -11,6 +11,7 @@ import {
   changeParts,
   wrongType,
 } from "../../../causality/change-parts.ts";
+import { withListKept } from "../../../causality/duplicates.ts";
 import { expiryOf } from "../../../causality/fold.ts";
 import { maxHlc } from "../../../causality/lww.ts";
 import { hasPieces, partBytes, piecesOf } from "../../../causality/pieces.ts";
@@ -62,12 +63,13 @@ function changed(before: Record, request: WriteRequest, setting: WriteSetting): 
     throw wrongType(
       'its bucket keeps the last write only; use a bucket with "conflicts" "siblings"',
     );
-  const after = applied(before, decodeChange(request.value), {
+  const updated = applied(before, decodeChange(request.value), {
     ...setting,
     hlc: Math.max(counter, maxHlc(before) + 1, (context?.hlc ?? 0) + 1),
     newKeyExpiresAtMs: properties.ttl === 0 ? 0 : nowMs + properties.ttl * 1000,
     extendedToMs: extendedTo(request.expiry, nowMs),
   });
+  const after = withListKept(before, updated, actor, setting.settledHlc);
   refuseGrowth(before, after, properties);
   return {
     after: boundEntries(after),

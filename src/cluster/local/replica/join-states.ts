@@ -1,5 +1,6 @@
 /** Merges two encoded states into one. A coordinator uses this on replies that differ. */
 import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
+import { withoutDuplicates } from "../../../causality/duplicates.ts";
 import { collapse } from "../../../causality/lww.ts";
 import { type Record, encodeRecord } from "../../../causality/record.ts";
 import { merge } from "../../../causality/siblings.ts";
@@ -11,7 +12,7 @@ export function joinStates(
   a: Uint8Array,
   b: Uint8Array,
 ): Uint8Array {
-  const joined = merge(decodeStored(a), decodeStored(b));
+  const joined = withoutDuplicates(merge(decodeStored(a), decodeStored(b)));
   return encodeState(mode === "lww" ? collapse(joined) : joined);
 }
 

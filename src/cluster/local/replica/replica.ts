@@ -26,9 +26,9 @@ import {
   isAbridged,
 } from "../../../causality/abridged-record.ts";
 import { decodeChange } from "../../../causality/change.ts";
-import type { Actor } from "../../../causality/actor.ts";
 import { counterOf } from "../../../causality/causal-context.ts";
 import type { DecodedContext } from "../../../causality/context-token.ts";
+import { type Attempt, ONLY_ATTEMPT, withoutDuplicates } from "../../../causality/duplicates.ts";
 import { type HybridClock, type Observation, hlcOfWallMs } from "../../../causality/hlc.ts";
 import { collapse } from "../../../causality/lww.ts";
 import { siblingCount } from "../../../causality/pieces.ts";
@@ -91,6 +91,7 @@ const SIBLINGS_WARN = 10;
 export interface MintPlan extends WritePlan {
   /** How long ago the quorum read before the write began. */
   readonly readAgeMs?: number;
+  readonly attempt?: Attempt;
   /** The write has a condition, which the other replicas check too (`rival-writes.ts`). */
   readonly isConditional?: boolean;
   /** The batch that the write shares with others. The plan then adds nothing to it. */
@@ -219,7 +220,7 @@ export class Replica {
       const current = this.answers.record(place, before, nowMs);
       if (!holds(condition, current)) return this.refuse(preconditionFailed(current), stored);
     }
-    const setting = this.settingOf(before, place, context, nowMs, plan.actor ?? this.name.actor);
+    const setting = this.settingOf(before, place, context, nowMs, plan);
     const decide = request.kind === "patch" ? decideChange : decideWrite;
     const decision = refusalOverCrdt(before, request, setting) ?? decide(before, request, setting);
     const kept = decision instanceof HutchError ? before : decision.after;
@@ -272,7 +273,7 @@ export class Replica {
     }
     this.collections.note(place, collectionBytes(change), nowMs);
     if (change.kind !== "delete") this.store.expectRoomFor("put");
-    const setting = this.settingOf(before, place, undefined, nowMs, this.name.actor);
+    const setting = this.settingOf(before, place, undefined, nowMs, ALONE);
     const dated = datedByRead(setting, plan.readAgeMs);
     const decision = decideWrite(before, change, dated);
     expectMemoryFor(this.limits.memory, before, decision.after, change.value.length);
@@ -285,7 +286,7 @@ export class Replica {
     { bucket }: KeyPlace,
     context: DecodedContext | undefined,
     nowMs: number,
-    actor: Actor,
+    { actor = this.name.actor, attempt = ONLY_ATTEMPT }: MintPlan,
   ): WriteSetting {
     const held = entryOf(before, actor)?.counterMax ?? 0;
     const claimed = context === undefined ? 0 : counterOf(context, actor);
@@ -296,7 +297,7 @@ export class Replica {
     const settledHlc = isLinked ? 0 : hlcOfWallMs(this.limits.horizon.settledMs(nowMs));
     // A fallback node forgets its parts when it has handed them off.
     const holder = actor === this.name.actor ? actor : undefined;
-    return { properties, context, actor, counter, nowMs, settledHlc, holder };
+    return { properties, context, actor, counter, nowMs, settledHlc, holder, attempt };
   }
 
   private carryOut(
@@ -537,9 +538,10 @@ export class Replica {
     const sent =
       options.side === undefined && valueCount(before) === 1 ? options.encoded : undefined;
     if (sent !== undefined && equalBytes(sent, stored!.value)) return { stored, after: undefined };
-    const joined = merge(before, incoming);
+    const merged = merge(before, incoming);
+    const joined = withoutDuplicates(merged);
     const after = place.bucket.properties.conflicts === "lww" ? collapse(joined) : joined;
-    const isIncoming = stored === undefined ? after === joined : isSameValue(after, incoming);
+    const isIncoming = stored === undefined ? after === merged : isSameValue(after, incoming);
     const bytes = (isIncoming ? options.encoded : undefined) ?? this.encode(after);
     if (stored !== undefined && options.side === undefined && equalBytes(bytes, stored.value))
       return { stored, after: undefined };

@@ -25,6 +25,13 @@ import {
 } from "../../../causality/causal-context.ts";
 import type { DecodedContext } from "../../../causality/context-token.ts";
 import { distinctValues, isDead } from "../../../causality/distinct.ts";
+import {
+  type Attempt,
+  knowsOfDuplicates,
+  ONLY_ATTEMPT,
+  withDuplicatesNoted,
+  withoutDuplicates,
+} from "../../../causality/duplicates.ts";
 import { shownValues } from "../../../causality/fold.ts";
 import { maxHlc } from "../../../causality/lww.ts";
 import { type Settlement, memoOfReplaced } from "../../../causality/memos.ts";
@@ -51,6 +58,7 @@ export interface WriteSetting extends Settlement {
   readonly nowMs: number;
   /** The value's timestamp if it is earlier than `counter`. It still follows those of the stored values. */
   readonly hlc?: number;
+  readonly attempt?: Attempt;
 }
 
 export interface WriteDecision {
@@ -83,9 +91,10 @@ export function decideWrite(
 function isOnlyOwn(
   before: Record,
   { kind, expiry }: WriteRequest,
-  { properties, context, actor }: WriteSetting,
+  { properties, context, actor, attempt }: WriteSetting,
 ): boolean {
   if (context !== undefined || before.length > RECORD_ENTRIES_MAX) return false;
+  if (attempt?.isRepeat === true || knowsOfDuplicates(before)) return false;
   if (before.length === 0) return true;
   const only = onlyPayloadOf(before);
   if (only === undefined || only.piece !== undefined || expiry.kind === "keep") return false;
@@ -123,16 +132,17 @@ export function decideAny(
   request: WriteRequest,
   setting: WriteSetting,
 ): WriteDecision {
-  const { actor, context } = setting;
+  const { actor, context, attempt = ONLY_ATTEMPT, settledHlc } = setting;
   const superseded = supersededBy(before, request, setting);
   const kept = supersede(before, superseded);
   const hlc = Math.max(setting.hlc ?? setting.counter, maxHlc(before) + 1, (context?.hlc ?? 0) + 1);
-  const payload = payloadOf(before, superseded, request, setting, hlc);
+  const value = payloadOf(before, superseded, request, setting, hlc);
+  const payload = withDuplicatesNoted(value, attempt, [before, kept], settledHlc);
   const memo = memoOfReplaced(before, kept, hlc, setting);
   const counter = setting.counter + (memo.length === 0 ? 0 : 1);
   const remembering =
     memo.length === 0 ? kept : append(kept, actor, setting.counter, memoPayload(memo, hlc));
-  const after = boundEntries(append(remembering, actor, counter, payload));
+  const after = boundEntries(withoutDuplicates(append(remembering, actor, counter, payload)));
   const isBlind = isBlindPut(request, setting);
   return {
     after,
@@ -161,7 +171,7 @@ function supersededBy(
 }
 
 type ExpirySetting = Pick<WriteSetting, "properties" | "nowMs"> &
-  Partial<Pick<WriteSetting, "context">>;
+  Partial<Pick<WriteSetting, "context" | "attempt">>;
 
 /** The value that a write stores, with its expiry time. */
 export function payloadOf(
@@ -171,7 +181,8 @@ export function payloadOf(
   setting: ExpirySetting,
   hlc: number,
 ): Payload {
-  if (request.kind === "delete") return tombstone(hlc);
+  const writeId = setting.attempt?.writeId || undefined;
+  if (request.kind === "delete") return tombstone(hlc, writeId);
   return {
     isTombstone: false,
     hlc,
@@ -180,6 +191,7 @@ export function payloadOf(
     contentEncoding: request.contentEncoding,
     meta: request.meta,
     value: request.value,
+    writeId,
   };
 }
 

@@ -11,6 +11,7 @@
  */
 import type { Actor } from "../../../causality/actor.ts";
 import { boundEntries } from "../../../causality/bound-entries.ts";
+import { knowsOfDuplicates } from "../../../causality/duplicates.ts";
 import { hasManifest } from "../../../causality/large-value.ts";
 import { tombstone } from "../../../causality/payload.ts";
 import { hasPieces } from "../../../causality/pieces.ts";
@@ -61,6 +62,7 @@ export class PagedDeletes {
     // A CRDT leaves a memo, a large value has chunks, and a linked cluster is told of a delete at once.
     const { links, readOnly } = this.#node.buckets.served(bucketName).properties;
     if (hasPieces(held) || hasManifest(held) || links.length > 0 || readOnly) return false;
+    if (knowsOfDuplicates(held)) return false;
     return gate.counted(async () => {
       const place = gate.placeForWrite(bucketName, key, "replicated");
       try {

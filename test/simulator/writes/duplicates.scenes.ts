@@ -1,0 +1,379 @@
+/**
+ * A key with one writer shows no siblings after the failure of one replica (docs/decisions/writes.md#duplicates).
+ * Each scenario returns what is wrong, "" for nothing.
+ */
+import { Prng } from "../../../src/base/prng.ts";
+import { hasWriteId } from "../../../src/causality/payload.ts";
+import { History } from "../../../src/checkers/history.ts";
+import { checkSoleWriters, SOLE_WRITER } from "../../../src/checkers/sole-writer.ts";
+import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
+import { STEADY_AFTER_MS } from "../../../src/cluster/local/node/steadiness.ts";
+import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
+import { ClientRun } from "../../../src/simulator/clients.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { readAll, storyOf } from "../../../src/simulator/run-parts.ts";
+import { BUCKETS, drawSoleWriter } from "../../../src/simulator/workload.ts";
+import type { Scenes } from "../../planted/scenes.ts";
+
+const PATH = "/v1/kv/b/k";
+const ALL = { "X-Consistency": "ALL" };
+const ONE = { "X-Consistency": "ONE" };
+const KEYED = { "Idempotency-Key": "once" };
+/** A write that may not be repeated gets HTTP 504 on the link to a dead node. */
+const DETECTION_MS = 30_000;
+const DELETE = { method: "DELETE" };
+
+const put = (body: string, headers = {}) => ({ method: "PUT", body, headers });
+const contextOf = ({ headers }) => ({ "X-Causal-Context": headers.get("X-Causal-Context") });
+const unless = (isRight: boolean, facts: object) => (isRight ? "" : JSON.stringify(facts));
+
+/** Steady nodes, of which `a`, `b` and `c` are the replicas of the key in ring order. It has the value "old". */
+class Key {
+  constructor(seed: number, options = {}, properties = { strong: false }) {
+    const flags = { preset: "lan" };
+    this.prng = new Prng(`duplicates/${seed}`);
+    this.cluster = new SimCluster(`duplicates/${seed}`, { nodes: 3, flags, ...options }).form();
+    const { cluster } = this;
+    const headers = { "Content-Type": "application/json" };
+    this.ask(0, put(JSON.stringify(properties), headers), "/v1/buckets/b");
+    for (const index of cluster.present) this.ask(index, put("x", ALL), "/v1/kv/b/other");
+    cluster.world.run(2 * STEADY_AFTER_MS);
+    [this.a, this.b, this.c] = cluster.ownersOf("b", "k");
+    this.ask(this.a, put("old", ALL));
+  }
+
+  ask(node: number, init: RequestInit = {}, path = PATH) {
+    const answer = this.cluster.request(node, path, init);
+    if (answer.status < 300 || answer.status === 404) return answer;
+    throw this.cluster.broken(`${init.method ?? "GET"} ${path}`, `${answer.status} ${answer.text}`);
+  }
+
+  local(node: number) {
+    return this.cluster.clusterOf(node).local;
+  }
+
+  /** Hands the node's requests of one kind to `isLost`, until the returned function is called. */
+  drop(node: number, kind: string, isLost = (_to: string) => true) {
+    const { peers } = this.local(node);
+    const send = peers.send.bind(peers);
+    peers.send = (to, request, ...rest) => {
+      if (request.kind !== kind || !isLost(to)) send(to, request, ...rest);
+    };
+    return () => void (peers.send = send);
+  }
+
+  /**
+   * The first replica stores the write, and dies before it has sent anything. The next one stores it again. With an
+   * `Idempotency-Key` the client repeats it, and otherwise the node that has forwarded it.
+   */
+  storeTwice(init) {
+    const { cluster, a, b, c } = this;
+    const minted = (node: number) => this.local(node).data.replica.counters.minted;
+    const [atFirst, elsewhere] = [minted(a), minted(b) + minted(c)];
+    const isKeyed = "Idempotency-Key" in (init.headers ?? {});
+    this.drop(a, "merge");
+    const first = isKeyed ? { ...init, headers: { ...init.headers, "X-Attempt": "first" } } : init;
+    const sent = cluster.send(isKeyed ? a : this.prng.pick([b, c]), PATH, first);
+    cluster.world.run(100);
+    const storedFirst = minted(a) - atFirst;
+    cluster.crash(a);
+    cluster.world.run(10);
+    const heard = cluster.world.runUntil(sent);
+    const answer = isKeyed ? this.ask(b, init) : heard;
+    if (storedFirst !== 1 || minted(b) + minted(c) !== elsewhere + 1 || answer.status !== 204)
+      throw cluster.broken("the write was not stored twice", JSON.stringify(answer));
+    return answer;
+  }
+
+  /** The key after the return of the first replica, as each replica alone has it after a quorum read. */
+  shownAtLast(): string {
+    const { cluster, a } = this;
+    if (!cluster.isUp(a)) cluster.restart(a);
+    cluster.quiesce();
+    const shown = (node: number, headers: object): string => {
+      const { status, text } = cluster.request(node, PATH, { headers });
+      if (status !== 300) return status === 404 ? "absent" : text;
+      const values = JSON.parse(text).siblings.map(({ value }) => value ?? "deleted");
+      return values.sort().join(" and ");
+    };
+    const all = [shown(a, ALL), ...cluster.present.map((node) => shown(node, ONE))];
+    return [...new Set(all)].join(", or ");
+  }
+
+  expect(wanted: string): string {
+    const shown = this.shownAtLast();
+    return unless(shown === wanted, { shown, wanted });
+  }
+}
+
+/** The calls that follow a write, and the value that they leave. */
+const REPLACEMENTS = {
+  "a blind put": [(key) => key.ask(key.c, put("new")), "new"],
+  "a put with its context": [(key, stored) => key.ask(key.c, put("new", contextOf(stored))), "new"],
+  "a conditional put": [
+    (key) => {
+      key.cluster.world.run(DETECTION_MS);
+      const { status, headers } = key.ask(key.c);
+      const condition =
+        status === 404 ? { "If-None-Match": "*" } : { "If-Match": headers.get("ETag") };
+      key.ask(key.c, put("new", condition));
+    },
+    "new",
+  ],
+  "a delete": [(key) => key.ask(key.c, DELETE), "absent"],
+  "a Redis SET": [
+    (key) => key.ask(key.c, { method: "POST", body: `["SET","k","new"]` }, "/redis/b"),
+    "new",
+  ],
+  "a delete and then updates": [
+    (key) => {
+      key.cluster.world.run(DETECTION_MS);
+      key.ask(key.c, DELETE);
+      for (const node of [key.b, key.c])
+        key.ask(node, { method: "PATCH", body: `{"increment":1}` });
+    },
+    "2",
+  ],
+  "many retries": [
+    (key) => {
+      for (let at = 1; at <= 40; at++) key.ask(key.c, put(`${at}`, { "Idempotency-Key": `${at}` }));
+    },
+    "40",
+  ],
+};
+
+const DOUBLED = {
+  "a forwarded put": put("twice"),
+  "a retried put": put("twice", KEYED),
+  "a forwarded delete": DELETE,
+  "a retried delete": { ...DELETE, headers: KEYED },
+};
+
+function replacements(): [string, (seed: number) => string][] {
+  return Object.entries(DOUBLED).flatMap(([first, init]) =>
+    Object.entries(REPLACEMENTS).map(([next, [replace, wanted]]) => [
+      `both versions of ${first} go with ${next}`,
+      (seed: number) => {
+        const key = new Key(seed);
+        replace(key, key.storeTwice(init));
+        return key.expect(wanted);
+      },
+    ]),
+  );
+}
+
+function unreplaced(seed: number): string {
+  const key = new Key(seed);
+  key.storeTwice(put("twice"));
+  return key.expect("twice");
+}
+
+/** The returning node has heard nothing, so its write has an earlier timestamp than both versions. */
+function equalValueOfSlowClock(seed: number): string {
+  const key = new Key(seed);
+  const { cluster, a, c } = key;
+  cluster.machines[a].clock.step(-5000);
+  key.storeTwice(put("twice", KEYED));
+  key.ask(c, put("new"));
+  return writeAlone(key, put("twice", { ...ONE, "Idempotency-Key": "other" }));
+}
+
+function reusedKey(seed: number): string {
+  const key = new Key(seed);
+  key.storeTwice(put("twice", KEYED));
+  key.ask(key.c, put("new"));
+  key.cluster.world.run(IDEMPOTENCY_WINDOW_MS + 10_000);
+  return writeAlone(key, put("twice", { ...ONE, ...KEYED }));
+}
+
+/** The first replica returns behind a network partition, and acknowledges another write. */
+function writeAlone(key: Key, init: RequestInit): string {
+  const { cluster, a } = key;
+  const heal = cluster.cutOff([a]);
+  cluster.restart(a);
+  const isStored = () => cluster.isStarted(a) && cluster.request(a, PATH, init).status === 204;
+  cluster.waitFor("the isolated node takes a write", isStored, 120_000);
+  heal();
+  return key.expect("new and twice");
+}
+
+function besideOlderMember(seed: number): string {
+  let idCount = 0;
+  const tap = (record) => {
+    for (const { values } of record)
+      idCount += values.filter((own) => hasWriteId(own.payload)).length;
+  };
+  const older = new Set(["n1", "n2", "n3"]);
+  const ports = ({ name }) => ({
+    parameters: older.has(name) ? { announcedVersion: VERSIONS.min } : {},
+  });
+  const key = new Key(seed, { tap, ports });
+  const { cluster } = key;
+  const writeThrough = (nodes: number[]): number => {
+    for (const node of nodes) key.ask(node, put("x", KEYED), `${PATH}${node}-${cluster.nowMs}`);
+    return idCount;
+  };
+  for (const node of [0, 1]) {
+    cluster.crash(node);
+    older.delete(cluster.names[node]);
+    cluster.restart(node);
+    cluster.quiesce();
+  }
+  const counts = [writeThrough([0, 1, 2])];
+  // Neither node knows the version of the third one afterwards.
+  for (const node of [0, 1, 2]) cluster.crash(node);
+  for (const node of [0, 1]) cluster.restart(node);
+  cluster.world.run(60_000);
+  counts.push(writeThrough([0, 1]));
+  older.clear();
+  cluster.restart(2);
+  cluster.quiesce();
+  counts.push(Math.sign(writeThrough([0, 1, 2])));
+  return unless(counts.join() === "0,0,1", { counts });
+}
+
+/** The other two replicas acknowledge a write that has not reached `late` yet. */
+function missedBy(key: Key, late: number, coordinator: number): void {
+  const { id } = key.local(late);
+  const resume = key.drop(coordinator, "merge", (to) => to === id);
+  key.ask(coordinator, put("missed", contextOf(key.ask(coordinator))));
+  resume();
+}
+
+function nextCoordinator(seed: number): string {
+  const key = new Key(seed);
+  const { cluster, a, b } = key;
+  missedBy(key, b, a);
+  cluster.crash(a);
+  cluster.world.run(10);
+  key.ask(b, put("new"));
+  return key.expect("new");
+}
+
+function returningCoordinator(seed: number): string {
+  const key = new Key(seed);
+  const { cluster, a, b } = key;
+  const pauseMs = key.prng.between(400, 800);
+  cluster.machines[a].pause(pauseMs);
+  missedBy(key, a, b);
+  cluster.world.run(pauseMs);
+  key.ask(a, put("new"));
+  return key.expect("new");
+}
+
+/** No replica responds to the read, but the second one takes the write. */
+function failedRead(seed: number): string {
+  const key = new Key(seed);
+  const { cluster, a } = key;
+  cluster.machines[a].pause(400);
+  cluster.world.run(401);
+  let readCount = 0;
+  const resume = key.drop(a, "read", () => ++readCount > 0);
+  const { status } = cluster.request(a, PATH, put("new", { "X-Consistency": "sloppy=?0" }));
+  resume();
+  return unless(status === 204 && readCount > 0, { status, readCount }) || key.expect("new");
+}
+
+function readsOfBlindPuts(seed: number): string {
+  const readsOf = (properties: object, headers: object, isPaused: boolean): number => {
+    const key = new Key(seed, {}, properties);
+    const { cluster, a } = key;
+    if (isPaused) cluster.machines[a].pause(400);
+    cluster.world.run(401);
+    let count = 0;
+    key.drop(a, "read", () => ++count < 0);
+    key.ask(a, put("new", headers));
+    return Math.sign(count);
+  };
+  const reads = [
+    readsOf({}, {}, true),
+    readsOf({}, {}, false),
+    readsOf({}, ONE, true),
+    readsOf({ conflicts: "lww" }, {}, true),
+    readsOf({ blindPut: "sibling" }, {}, true),
+  ];
+  return unless(reads.join() === "1,0,0,0,0", { reads });
+}
+
+const FAULTS = {
+  pause: async (cluster, node, forMs) => {
+    cluster.machines[node].pause(forMs);
+    await cluster.sleep(forMs);
+  },
+  kill: async (cluster, node, forMs) => {
+    cluster.crash(node);
+    await cluster.sleep(forMs);
+    cluster.restart(node);
+  },
+  restart: async (cluster, node, forMs) => {
+    await cluster.stop(node);
+    await cluster.sleep(forMs);
+    cluster.restart(node);
+  },
+  "silence and kill": async (cluster, node, forMs) => {
+    const heal = cluster.cutOff([node]);
+    await cluster.sleep(200);
+    cluster.crash(node);
+    heal();
+    await cluster.sleep(forMs);
+    cluster.restart(node);
+  },
+  "silence and pause": async (cluster, node, forMs) => {
+    const heal = cluster.cutOff([node]);
+    await cluster.sleep(100);
+    cluster.machines[node].pause(forMs);
+    await cluster.sleep(forMs - 1);
+    heal();
+  },
+};
+
+/** Many writers, and one fault of one node. */
+function busyWriters(seed: number): string {
+  const prng = new Prng(`busy writers/${seed}`);
+  const nodes = prng.pick([3, 3, 5]);
+  const cluster = new SimCluster(`busy writers/${seed}`, {
+    nodes,
+    flags: { preset: "lan" },
+  }).form();
+  cluster.world.run(2 * STEADY_AFTER_MS);
+  const [name, fault] = prng.pick(Object.entries(FAULTS));
+  const forMs = prng.pick([400, 2000, 2000, 6000]);
+  const durationMs = forMs + 3000;
+  const history = new History();
+  const shared = {
+    world: cluster,
+    history,
+    buckets: BUCKETS,
+    waits: [],
+    wasDisturbed: () => false,
+  };
+  const writers = Array.from({ length: 8 }, (_, at) => {
+    const plan = drawSoleWriter(prng.fork(`${at}`), `${SOLE_WRITER}${at}`, durationMs);
+    return new ClientRun({ ...shared, plan, untilMs: cluster.nowMs + durationMs }).run();
+  });
+  const faulty = cluster.sleep(300).then(() => fault(cluster, prng.below(nodes), forMs));
+  cluster.world.runUntil(Promise.all([...writers, faulty]));
+  cluster.quiesce();
+  readAll(cluster, history);
+  const never = () => false;
+  const violations = checkSoleWriters(history, { wasWidespread: never, wasSteadyFirst: never });
+  return violations.length === 0
+    ? ""
+    : `${name} for ${forMs} ms: ${storyOf(violations, history, "")}`;
+}
+
+export const DUPLICATE_SCENARIOS: Readonly<Record<string, (seed: number) => string>> = {
+  ...Object.fromEntries(replacements()),
+  "a write that was stored twice is read once": unreplaced,
+  "an equal value of a node whose clock is behind stays": equalValueOfSlowClock,
+  "a later write with the same Idempotency-Key and body stays": reusedKey,
+  "no write has an id until every member is known to read it": besideOlderMember,
+  "a blind put at the next replica replaces the value that it has missed": nextCoordinator,
+  "a blind put at a replica that was paused replaces the value that it has missed":
+    returningCoordinator,
+  "a blind put goes on if its read fails": failedRead,
+  "a blind put reads only where that can spare a sibling": readsOfBlindPuts,
+  "busy writers get no siblings from one fault": busyWriters,
+};
+
+export const NAMED_SCENES: Scenes = { duplicates: DUPLICATE_SCENARIOS };
