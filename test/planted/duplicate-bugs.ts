@@ -14,7 +14,7 @@ const READ_FIRST = "cluster/keys/replicated/read-before-write";
 
 export const DUPLICATE_BUGS: readonly PlantedBug[] = [
   bug(
-    "busy writers get no siblings from one fault",
+    "both versions of a forwarded put go with a blind put",
     "repeat-unmarked",
     "A second coordinator does not mark its version as a repeat.",
     IDENTITY,
@@ -77,6 +77,14 @@ export const DUPLICATE_BUGS: readonly PlantedBug[] = [
     READ_FIRST,
     "if (!replacesBlindly(write)) return false;",
     "if (replacesBlindly(write) || true) return false;",
+  ),
+  bug(
+    "a blind write waits for the links of its read",
+    "read-given-up-at-once",
+    "A blind write goes on without its read while the links are being reopened.",
+    READ_FIRST,
+    "clock.monoMs() + AGAIN_MS >= halfTimeMs",
+    "halfTimeMs > 0",
   ),
   bug(
     "a blind put at a replica that was paused replaces the value that it has missed",

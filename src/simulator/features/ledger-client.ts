@@ -5,7 +5,7 @@ import type { PlannedFeature } from "../plan.ts";
 import { type Call, Caller, hasQuorum, type Reply } from "./caller.ts";
 import { Entry, type Ledger, type Shown } from "./ledger.ts";
 import type { Stage } from "./stage.ts";
-import { Findings } from "./workload-run.ts";
+import { Findings, SHARED } from "./workload-run.ts";
 
 /** An expired value may remain visible for this long. */
 const EXPIRY_LAG_MS = 1000;
@@ -87,9 +87,17 @@ export class LedgerClient {
     const isSloppy = reply.outcome === "ok" && !hasQuorum(reply);
     entry.written(isSloppy ? "info" : reply.outcome, reply.endMs);
     if (entry.storedMs === Infinity) return reply;
-    entry.isSingle = this.hadOneCoordinator(reply.startMs);
+    entry.isSingle = this.#hasWriteId(entry) || this.hadOneCoordinator(reply.startMs);
     if (ttlMs !== undefined) entry.expiredMs = this.#expiredMs(reply.endMs, ttlMs);
     return reply;
+  }
+
+  /** A delete that has read such a write from a strict quorum takes its duplicates along. */
+  #hasWriteId({ bucket }: Entry): boolean {
+    const { plan, cluster } = this.stage;
+    const mayHaveOneReplica =
+      cluster.config.n < 2 || plan.changes.some(({ kind }) => kind === "change n");
+    return bucket === SHARED.name && !mayHaveOneReplica && (plan.olderNodes ?? []).length === 0;
   }
 
   /** For a write that was sent at that time, and has just been acknowledged. */

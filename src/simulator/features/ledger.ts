@@ -26,7 +26,7 @@ export class Entry {
   /** Every version of the value has expired by then, on all disks. */
   expiredMs = Infinity;
   isRefused = false;
-  /** No second coordinator can have given the value another version, which a delete may not have seen. */
+  /** A delete of the version that a quorum has leaves no version of a second coordinator. */
   isSingle = false;
   /** The requests for the key, one line each. */
   readonly story: string[] = [];

@@ -8,6 +8,7 @@ import { History } from "../../../src/checkers/history.ts";
 import { checkSoleWriters, SOLE_WRITER } from "../../../src/checkers/sole-writer.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
 import { STEADY_AFTER_MS } from "../../../src/cluster/local/node/steadiness.ts";
+import { PeerError } from "../../../src/cluster/peers/peer-messages.ts";
 import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { ClientRun } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
@@ -26,6 +27,16 @@ const DELETE = { method: "DELETE" };
 const put = (body: string, headers = {}) => ({ method: "PUT", body, headers });
 const contextOf = ({ headers }) => ({ "X-Causal-Context": headers.get("X-Causal-Context") });
 const unless = (isRight: boolean, facts: object) => (isRight ? "" : JSON.stringify(facts));
+
+/** Loses the node's requests of one kind, until the returned function is called. */
+function dropAt(cluster: SimCluster, node: number, kind: string, isLost = (_to: string) => true) {
+  const { peers } = cluster.clusterOf(node).local;
+  const send = peers.send.bind(peers);
+  peers.send = (to, request, ...rest) => {
+    if (request.kind !== kind || !isLost(to)) send(to, request, ...rest);
+  };
+  return () => void (peers.send = send);
+}
 
 /** Steady nodes, of which `a`, `b` and `c` are the replicas of the key in ring order. It has the value "old". */
 class Key {
@@ -52,16 +63,6 @@ class Key {
     return this.cluster.clusterOf(node).local;
   }
 
-  /** Hands the node's requests of one kind to `isLost`, until the returned function is called. */
-  drop(node: number, kind: string, isLost = (_to: string) => true) {
-    const { peers } = this.local(node);
-    const send = peers.send.bind(peers);
-    peers.send = (to, request, ...rest) => {
-      if (request.kind !== kind || !isLost(to)) send(to, request, ...rest);
-    };
-    return () => void (peers.send = send);
-  }
-
   /**
    * The first replica stores the write, and dies before it has sent anything. The next one stores it again. With an
    * `Idempotency-Key` the client repeats it, and otherwise the node that has forwarded it.
@@ -71,7 +72,7 @@ class Key {
     const minted = (node: number) => this.local(node).data.replica.counters.minted;
     const [atFirst, elsewhere] = [minted(a), minted(b) + minted(c)];
     const isKeyed = "Idempotency-Key" in (init.headers ?? {});
-    this.drop(a, "merge");
+    dropAt(cluster, a, "merge");
     const first = isKeyed ? { ...init, headers: { ...init.headers, "X-Attempt": "first" } } : init;
     const sent = cluster.send(isKeyed ? a : this.prng.pick([b, c]), PATH, first);
     cluster.world.run(100);
@@ -235,7 +236,7 @@ function besideOlderMember(seed: number): string {
 /** The other two replicas acknowledge a write that has not reached `late` yet. */
 function missedBy(key: Key, late: number, coordinator: number): void {
   const { id } = key.local(late);
-  const resume = key.drop(coordinator, "merge", (to) => to === id);
+  const resume = dropAt(key.cluster, coordinator, "merge", (to) => to === id);
   key.ask(coordinator, put("missed", contextOf(key.ask(coordinator))));
   resume();
 }
@@ -261,6 +262,24 @@ function returningCoordinator(seed: number): string {
   return key.expect("new");
 }
 
+function reopenedLinks(seed: number): string {
+  const wrongAfter = (init: RequestInit, wanted: string): string => {
+    const key = new Key(seed);
+    const { cluster, a, b } = key;
+    cluster.machines[a].pause(400);
+    missedBy(key, a, b);
+    cluster.world.run(400);
+    const { id, peers, clock } = key.local(a);
+    const send = peers.send.bind(peers);
+    peers.send = (_to, _request, _timeoutMs, _priority, waiter) =>
+      clock.after(0, () => waiter.reject(new PeerError("not-sent", "unreachable", id)));
+    cluster.after(80, () => (peers.send = send));
+    key.ask(a, init);
+    return key.expect(wanted);
+  };
+  return wrongAfter(put("new"), "new") || wrongAfter(DELETE, "absent");
+}
+
 /** No replica responds to the read, but the second one takes the write. */
 function failedRead(seed: number): string {
   const key = new Key(seed);
@@ -268,7 +287,7 @@ function failedRead(seed: number): string {
   cluster.machines[a].pause(400);
   cluster.world.run(401);
   let readCount = 0;
-  const resume = key.drop(a, "read", () => ++readCount > 0);
+  const resume = dropAt(key.cluster, a, "read", () => ++readCount > 0);
   const { status } = cluster.request(a, PATH, put("new", { "X-Consistency": "sloppy=?0" }));
   resume();
   return unless(status === 204 && readCount > 0, { status, readCount }) || key.expect("new");
@@ -281,7 +300,7 @@ function readsOfBlindPuts(seed: number): string {
     if (isPaused) cluster.machines[a].pause(400);
     cluster.world.run(401);
     let count = 0;
-    key.drop(a, "read", () => ++count < 0);
+    dropAt(key.cluster, a, "read", () => ++count < 0);
     key.ask(a, put("new", headers));
     return Math.sign(count);
   };
@@ -309,6 +328,17 @@ const FAULTS = {
     await cluster.stop(node);
     await cluster.sleep(forMs);
     cluster.restart(node);
+  },
+  "kill before sending": async (cluster, node, forMs) => {
+    dropAt(cluster, node, "merge");
+    await cluster.sleep(100);
+    await FAULTS.kill(cluster, node, forMs);
+  },
+  "pause before sending": async (cluster, node, forMs) => {
+    const resume = dropAt(cluster, node, "merge");
+    await cluster.sleep(100);
+    resume();
+    await FAULTS.pause(cluster, node, forMs);
   },
   "silence and kill": async (cluster, node, forMs) => {
     const heal = cluster.cutOff([node]);
@@ -371,6 +401,7 @@ export const DUPLICATE_SCENARIOS: Readonly<Record<string, (seed: number) => stri
   "a blind put at the next replica replaces the value that it has missed": nextCoordinator,
   "a blind put at a replica that was paused replaces the value that it has missed":
     returningCoordinator,
+  "a blind write waits for the links of its read": reopenedLinks,
   "a blind put goes on if its read fails": failedRead,
   "a blind put reads only where that can spare a sibling": readsOfBlindPuts,
   "busy writers get no siblings from one fault": busyWriters,

@@ -21,6 +21,8 @@ import type { NodeWith } from "../../local/node/local-node.ts";
 
 type NodeParts = NodeWith<"store" | "clock" | "cluster" | "data" | "work" | "nowMs">;
 
+const AGAIN_MS = 25;
+
 export class ReadBeforeWrite {
   readonly #shared: Coordination;
   readonly #node: NodeParts;
@@ -98,18 +100,20 @@ export class ReadBeforeWrite {
 
   /** Merges the state of a quorum into the local replica, so that the write is decided on both. */
   async read(write: PendingWrite): Promise<void> {
-    const value = await this.#readQuorum(write);
+    const halfTimeMs = (this.#node.clock.monoMs() + write.mintByMonoMs) / 2;
+    const value = await this.#readQuorum(write, halfTimeMs);
     if (value !== undefined) await this.#join(write, value);
   }
 
-  /** Conditions and strict deletes require the quorum. Other writes continue with the replicas that were reached. */
-  async #readQuorum(write: PendingWrite): Promise<Uint8Array | undefined> {
+  /**
+   * Conditions and strict deletes require the quorum. Other writes continue without it.
+   *
+   * @param halfTimeMs a read whose replicas are up but have no link is repeated until then
+   */
+  async #readQuorum(write: PendingWrite, halfTimeMs: number): Promise<Uint8Array | undefined> {
     const { place, request } = write;
     const isOptional = this.#isOptional(write);
-    // Such a read leaves the put half of its time.
-    const deadlineMonoMs = isOptional
-      ? (this.#node.clock.monoMs() + write.mintByMonoMs) / 2
-      : write.deadlineMonoMs;
+    const deadlineMonoMs = isOptional ? halfTimeMs : write.deadlineMonoMs;
     const { n, isSloppy } = request.consistency;
     const r = quorumOf(n);
     const pr = isSloppy && !dependsOnStored(request) ? 0 : r;
@@ -124,8 +128,13 @@ export class ReadBeforeWrite {
     } catch (thrown) {
       const needsQuorum = dependsOnStored(request) || (!isSloppy && request.consistency.w >= r);
       if ((needsQuorum && !isOptional) || !(thrown instanceof HutchError)) throw thrown;
-      return undefined;
+      if (thrown.code !== "read-timeout" || request.consistency.w === 1) return undefined;
     }
+    // The write would wait for the same links, and then succeed without having read.
+    const { clock } = this.#node;
+    if (clock.monoMs() + AGAIN_MS >= halfTimeMs) return undefined;
+    await clock.sleep(AGAIN_MS);
+    return this.#readQuorum(write, halfTimeMs);
   }
 
   /** True if the read only spares a blind put a sibling. */
