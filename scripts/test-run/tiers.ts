@@ -13,7 +13,7 @@ import { type Timings, UNMEASURED } from "./timings.ts";
 export type Tier = "core" | "system";
 
 /** A test of a module that takes longer is left to the system tier. */
-const CORE_SECONDS_MAX = 3;
+const CORE_SECONDS_MAX = 2.75;
 
 /** For the recorded times of a tier's files together: their sum when it was set, and a tenth. */
 export const BUDGET_SECONDS: Readonly<Record<Tier, number>> = { core: 367, system: 4644 };

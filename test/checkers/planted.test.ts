@@ -25,6 +25,7 @@ import { checkAtMostOnce } from "../../src/checkers/at-most-once.ts";
 import { checkMajorityServes } from "../../src/checkers/majority.ts";
 import { checkQuorumReads, checkSessionWrites, checkSessions } from "../../src/checkers/order.ts";
 import { checkProgress } from "../../src/checkers/progress.ts";
+import { checkSoleWriters, SOLE_WRITER } from "../../src/checkers/sole-writer.ts";
 import { checkVersions } from "../../src/checkers/versions.ts";
 import { A, B, BLIND, PLAIN, Story, seen, version } from "../support/story.ts";
 import { checkCounts, checkNoFailures } from "../../src/checkers/usual-service.ts";
@@ -451,6 +452,21 @@ const CLUSTERS: readonly Planted[] = [
     invariant: "usual service",
     what: "a call fails beside a sick node",
     run: (isBad) => checkNoFailures([{ startMs: 0, failure: isBad ? "504" : "" }]),
+  },
+  {
+    invariant: "sole writer",
+    what: "a value is back beside the one that has replaced it",
+    run: (isBad) => {
+      const story = new Story();
+      const own = { client: SOLE_WRITER };
+      putX(story, own);
+      story.put("y", `${A}.2`, seen({ [A]: 2 }), own);
+      story.get([...(isBad ? X : []), version(`${A}.2`, "y")], seen({ [A]: 2 }), own);
+      return checkSoleWriters(story.history, {
+        wasWidespread: () => false,
+        wasSteadyFirst: () => true,
+      });
+    },
   },
   {
     invariant: "unique counts",

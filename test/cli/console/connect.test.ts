@@ -1,8 +1,9 @@
 /** Reaching one node by way of others. */
 import { expect, test } from "bun:test";
+import { CLUSTER_HEADER } from "../../../src/base/cluster-tag.ts";
 import { connectTo } from "../../../src/cli/console/connect.ts";
 
-const SUMMARY = { name: "hutch" };
+const SUMMARY = { name: "hutch", id: "0123abcd" };
 
 /** A node that answers for itself whatever is asked. */
 function startNode(id: string, others: readonly object[] = []): Bun.Server<undefined> {
@@ -10,7 +11,7 @@ function startNode(id: string, others: readonly object[] = []): Bun.Server<undef
     hostname: "127.0.0.1",
     port: 0,
     fetch(request) {
-      const headers = { "X-Node": id };
+      const headers = { "X-Node": id, [CLUSTER_HEADER]: SUMMARY.id };
       if (request.url.endsWith("/nodes")) return Response.json({ nodes: others }, { headers });
       return Response.json(SUMMARY, { headers });
     },

@@ -65,7 +65,7 @@ function told(future) {
   cluster = new ScriptedCluster(3);
   const { nodes } = cluster;
   const message = messageOf({ before: LIMITED, later: future, zebra: LIMITED });
-  const body = concatBytes(new Uint8Array([1]), message);
+  const body = concatBytes(new Uint8Array([0]), message);
   const reply = nodes[0].ask({ kind: "exchange", topic: "buckets", body }, nodes[1]);
   expect(reply).toMatchObject({ kind: "exchange" });
   return { nodes, message };
