@@ -345,9 +345,9 @@ export const SETTINGS = {
     "The downtime after which a layout change continues without a member, if that member is not leaving and the " +
     "partitions that move keep a majority of their replicas. 0 means that it always waits."),
   removeDeadAfterMs: setting("cluster", duration("0", "365d"), 0,
-    "The downtime after which the cluster removes the nodes of one host for good, and restores their replicas on " +
-    "the others. Writes that only those nodes hold are given up, so a node refuses writes while it is cut off " +
-    "from all other hosts. Every node needs this setting. 0 turns it off."),
+    "The downtime after which the cluster removes dead hosts for good, and restores their replicas on the " +
+    "others. Writes that only those hosts hold are given up, so a node refuses writes while it is cut off from " +
+    "nearly all other hosts. Every node needs this setting. 0 turns it off."),
 
   logLevel: setting("logging", choice("debug", "info", "warn", "error"), "info",
     "The lowest severity that is logged."),

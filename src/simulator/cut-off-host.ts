@@ -1,9 +1,9 @@
 /**
- * A last part of a run with `remove-dead-after`: one host is cut off from its peers, but not from its clients, until
- * the others have removed it or are overdue.
+ * A last part of a run with `remove-dead-after`: hosts are cut off from their peers, but not from their clients or from
+ * each other, until the others have removed them or are overdue.
  *
  * Invariant: every acknowledged write can be read afterwards. Only a removed host may take with it the writes that it
- * has admitted in the seconds of its lease.
+ * has admitted in the seconds of its lease (write lease).
  */
 import type { Violation } from "../checkers/history.ts";
 import { LEASE_MS } from "../cluster/membership/layout/write-lease.ts";
@@ -24,14 +24,17 @@ interface Acknowledged {
   readonly sentMs: number;
 }
 
-/** @param beforeWrite may strike a further fault, at this time since the host was cut off */
+/**
+ * @param nodes one node of each host
+ * @param beforeWrite may strike a further fault, at this time since the hosts were cut off
+ */
 export function checkCutOffHost(
   cluster: SimCluster,
-  node: number,
+  nodes: readonly number[],
   beforeWrite?: (sinceMs: number, host: readonly number[]) => void,
 ): Violation[] {
   const { present, world } = cluster;
-  const host = cluster.onHostOf(present[node % present.length]!);
+  const host = nodes.flatMap((node) => cluster.onHostOf(present[node % present.length]!));
   const other = present.find((index) => !host.includes(index));
   if (other === undefined) return [];
   const { id } = cluster.clusterOf(host[0]!).local;

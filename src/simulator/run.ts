@@ -112,7 +112,7 @@ class Run {
     const { cluster, plan } = this.#stage;
     const { faultyHost, cutOffHost, fullDisks } = plan;
     if (fullDisks !== undefined) return checkFullDisks(cluster, fullDisks);
-    if (cutOffHost !== undefined) return checkCutOffHost(cluster, cutOffHost);
+    if (cutOffHost !== undefined) return checkCutOffHost(cluster, [cutOffHost]);
     return faultyHost === undefined ? [] : checkBesideFaultyHost(cluster, faultyHost);
   }
 

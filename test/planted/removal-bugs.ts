@@ -3,21 +3,18 @@ import type { PlantedBug } from "./bugs.ts";
 
 const REMOVAL = "cluster/membership/layout/automatic-removal.ts";
 const CONDITIONS = "cluster/membership/layout/removal-conditions.ts";
+const HOSTS = "cluster/membership/layout/hosts.ts";
 const MISSED = "cluster/membership/layout/missed-changes.ts";
 const LEASE = "cluster/membership/layout/write-lease.ts";
 
 export const REMOVALS: readonly PlantedBug[] = [
   {
     name: "removes-two-hosts",
-    what: "Any minority of the hosts may be removed.",
+    what: "A third of the hosts may be removed at once.",
     foundBy: "automatic removal",
     scenario: "two hosts stay, also if they return one by one",
     edits: [
-      {
-        file: CONDITIONS,
-        find: "affected.length > 1",
-        replace: "affected.length * 2 >= hostsOf(view.layout).length",
-      },
+      { file: HOSTS, find: "HOSTS_PER_REMOVED_HOST = 8", replace: "HOSTS_PER_REMOVED_HOST = 3" },
     ],
   },
   {
@@ -148,11 +145,7 @@ export const REMOVALS: readonly PlantedBug[] = [
     foundBy: "automatic removal",
     scenario: "a host that is cut off loses no write",
     edits: [
-      {
-        file: LEASE,
-        find: "!host.has(id) && view.isUp(id));\n    const last",
-        replace: "view.isUp(id));\n    const last",
-      },
+      { file: LEASE, find: " && !this.#sharesHost(member);", replace: " && member !== view.self;" },
     ],
   },
   {
@@ -198,5 +191,59 @@ export const REMOVALS: readonly PlantedBug[] = [
     foundBy: "automatic removal",
     scenario: "a node stays if it has missed a lower replication factor",
     edits: [{ file: MISSED, find: "untilMs > sinceMs", replace: "untilMs === Infinity" }],
+  },
+  {
+    name: "removes-one-host-only",
+    what: "Two dead hosts are never removed, however large the cluster is.",
+    foundBy: "automatic removal",
+    scenario: "two dead hosts of nine go together",
+    edits: [{ file: HOSTS, find: "REMOVED_HOSTS_MAX = 8", replace: "REMOVED_HOSTS_MAX = 1" }],
+  },
+  {
+    name: "one-witness-renews-lease",
+    what: "Two hosts that are removed together renew each other's lease.",
+    foundBy: "automatic removal",
+    scenario: "two of nine hosts that are cut off lose no write",
+    edits: [{ file: LEASE, find: "this.#witnesses[count - 1]", replace: "this.#witnesses[0]" }],
+  },
+  {
+    name: "witnesses-share-host",
+    what: "Two nodes of one host count as two witnesses.",
+    foundBy: "automatic removal",
+    scenario: "the nodes of one host are one witness",
+    edits: [{ file: LEASE, find: "hosts.of(memberOf(item))", replace: "memberOf(item)" }],
+  },
+  {
+    name: "dead-witness-not-replaced",
+    what: "A node looks for further witnesses only when it has none left.",
+    foundBy: "automatic removal",
+    scenario: "three dead hosts of nine stay, and the others keep their leases",
+    edits: [{ file: LEASE, find: "missingCount <= 0", replace: "responded.size > 0" }],
+  },
+  {
+    name: "several-removed-during-upgrade",
+    what: "Several hosts are removed although they may run the previous release, whose lease needs one host.",
+    foundBy: "automatic removal",
+    scenario: "two hosts stay during an upgrade",
+    edits: [
+      { file: CONDITIONS, find: "count > 1 && !isUpgraded", replace: "false" },
+      { file: MISSED, find: "isUpgraded ? hosts.atOnceMax : 1", replace: "hosts.atOnceMax" },
+    ],
+  },
+  {
+    name: "removal-by-newest-host-count",
+    what: "Hosts are removed under a larger k than their own leases use.",
+    foundBy: "automatic removal",
+    scenario: "two of eight hosts stay if they have missed a ninth",
+    edits: [
+      { file: MISSED, find: "Hosts.inLayout(layout)", replace: "Hosts.inLayout(view.layout)" },
+    ],
+  },
+  {
+    name: "removed-witness-overlooked",
+    what: "A host is removed although one that was removed before it renews its lease.",
+    foundBy: "automatic removal",
+    scenario: "a host stays if it has missed the removal of its witness",
+    edits: [{ file: MISSED, find: "this.#noteLost(view);", replace: "" }],
   },
 ];

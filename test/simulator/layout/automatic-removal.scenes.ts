@@ -4,7 +4,9 @@
  */
 import { Prng } from "../../../src/base/prng.ts";
 import type { FindingsReport } from "../../../src/administration/findings.ts";
+import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster, type SimClusterOptions } from "../../../src/simulator/cluster.ts";
+import type { Heard } from "../../../src/simulator/clients.ts";
 import { checkCutOffHost } from "../../../src/simulator/cut-off-host.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
 import { fileClass } from "../../../src/simulator/happenings.ts";
@@ -38,7 +40,10 @@ class RemovalRun {
       ...options,
       ...(this.prng.pick([true, false]) && { key: CLUSTER_KEY }),
       flags: { removeDeadAfterMs: `${AFTER_MS}ms`, ...options.flags },
-      ports: () => ({ auditSink: (_, { who, act }) => void this.audited.push(`${who}: ${act}`) }),
+      ports: (machine) => ({
+        auditSink: (_, { who, act }) => void this.audited.push(`${who}: ${act}`),
+        ...options.ports?.(machine),
+      }),
     }).form();
     this.cluster = cluster;
     this.#ids = cluster.present.map((node) => cluster.clusterOf(node).local.id);
@@ -346,7 +351,7 @@ function lastOfRack(run: RemovalRun): void {
 /** The host restarts halfway, and knows only its own nodes then. */
 function clientsOfCutOffHost(run: RemovalRun): void {
   const { cluster, victim } = run;
-  const [lost] = checkCutOffHost(cluster, victim, (sinceMs, host) => {
+  const [lost] = checkCutOffHost(cluster, [victim], (sinceMs, host) => {
     for (const node of host)
       if (sinceMs === 7000) cluster.crash(node);
       else if (sinceMs === 7500) cluster.restart(node);
@@ -474,7 +479,83 @@ function blockingBucketGoes(run: RemovalRun): void {
   run.ends();
 }
 
+// With three racks, these nodes share the first one, and every key keeps a majority without them.
+const PAIR = [0, 3];
+const THIRD = 6;
+const OF_OTHER_RACK = 1;
+
+function twoOfNineDie(run: RemovalRun): void {
+  for (const node of PAIR) run.cluster.powerLoss(node);
+  run.keepsAll(AFTER_MS - 500);
+  run.write(OF_OTHER_RACK);
+  run.removes(PAIR);
+}
+
+/** @param nodes one node of each host */
+function areCutOffTogether(run: RemovalRun, nodes: readonly number[]): void {
+  const [lost] = checkCutOffHost(run.cluster, nodes);
+  run.expect(lost === undefined, `no write is lost: ${lost?.message}`);
+  run.expect(run.removed() !== "", "the hosts are removed");
+}
+
+function twinsAreOneWitness(run: RemovalRun): void {
+  const twin = run.cluster.add({ host: run.cluster.names[0]! });
+  run.cluster.quiesce();
+  areCutOffTogether(run, [...PAIR, twin]);
+}
+
+/** The witnesses die without notice, and no write is refused while others take their place. */
+function witnessesDie(run: RemovalRun): void {
+  const { cluster } = run;
+  for (const node of [...PAIR, THIRD]) cluster.powerLoss(node);
+  const writes: Promise<Heard>[] = [];
+  for (let ms = 0; ms < OVERDUE_MS; ms += 500) {
+    for (const node of cluster.present.filter((one) => cluster.isUp(one)))
+      writes.push(cluster.send(node, `/v1/kv/app/${node}-${ms}`, { method: "PUT", body: "v" }));
+    run.keepsAll(500);
+  }
+  const answers = JSON.stringify(cluster.world.runUntil(Promise.all(writes)));
+  run.expect(!answers.includes("remove-dead-after"), "no write is refused for its lease");
+  run.finds("removal-blocked", "more than 2 hosts", OF_OTHER_RACK);
+}
+
+function twoBesideOlderNode(run: RemovalRun): void {
+  run.cluster.cutOff(PAIR);
+  run.keepsAll(OVERDUE_MS);
+  run.finds("removal-blocked", "known to be upgraded", OF_OTHER_RACK);
+}
+
+/** The pair renews its leases under a layout of eight hosts, and so has to stay. */
+function twoMissNinth(run: RemovalRun): void {
+  const { cluster } = run;
+  cluster.cutOff(PAIR);
+  run.keepsAll(NOTICE_MS);
+  const joined = cluster.add();
+  cluster.waitFor("the new node has joined", () => cluster.isMember(joined), WAIT_MS_MAX);
+  run.keepsAll(OVERDUE_MS);
+  run.finds("removal-blocked", "may have missed a change", OF_OTHER_RACK);
+  run.write(PAIR[0]!, "ONE");
+}
+
+/** The removed node still runs, and renews the lease of the other one. */
+function witnessIsRemovedByHand(run: RemovalRun): void {
+  const { cluster } = run;
+  const [witness, writer] = PAIR as [number, number];
+  cluster.cutOff(PAIR);
+  run.keepsAll(NOTICE_MS);
+  const path = `/v1/cluster/nodes/${cluster.names[witness]}/remove`;
+  const removal = cluster.request(OF_OTHER_RACK, path, { method: "POST", body: "{}" });
+  expectStatus(removal, 202, "the removal");
+  cluster.world.run(2 * OVERDUE_MS);
+  run.expect(run.removed() === `${witness}`, "only the first node is removed");
+  run.finds("removal-blocked", "may have missed a change", OF_OTHER_RACK);
+  run.write(writer, "ONE");
+}
+
 const PASSING_OVER = { passOverAfterMs: "5s" };
+const NINE = { nodes: 9, racks: 3 };
+const FIRST_IS_OLDER: SimClusterOptions["ports"] = ({ name }) =>
+  name === "n1" ? { parameters: { announcedVersion: VERSIONS.min } } : {};
 
 type Scenario = readonly [name: string, shape: SimClusterOptions, play: (run: RemovalRun) => void];
 
@@ -532,6 +613,21 @@ export const REMOVAL_SCENARIOS: readonly Scenario[] = [
     "a node stays if it has missed a lower replication factor",
     { nodes: 4, flags: PASSING_OVER },
     blockingBucketGoes,
+  ],
+  ["two dead hosts of nine go together", NINE, twoOfNineDie],
+  ["two of nine hosts that are cut off lose no write", NINE, (run) => areCutOffTogether(run, PAIR)],
+  ["the nodes of one host are one witness", NINE, twinsAreOneWitness],
+  ["three dead hosts of nine stay, and the others keep their leases", NINE, witnessesDie],
+  ["two hosts stay during an upgrade", { ...NINE, ports: FIRST_IS_OLDER }, twoBesideOlderNode],
+  [
+    "two of eight hosts stay if they have missed a ninth",
+    { nodes: 8, racks: 3, flags: PASSING_OVER },
+    twoMissNinth,
+  ],
+  [
+    "a host stays if it has missed the removal of its witness",
+    { nodes: 7, racks: 3, flags: PASSING_OVER },
+    witnessIsRemovedByHand,
   ],
 ];
 

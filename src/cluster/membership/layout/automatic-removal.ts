@@ -1,5 +1,5 @@
 /**
- * Removes the members of one host that have been down for `remove-dead-after` (automatic removal).
+ * Removes the members that have been down for `remove-dead-after`, all at once (automatic removal).
  *
  *   every member     counts the downtime (`outage.ts`), and reports that on request
  *   the first one    collects the reports, checks `removal-conditions.ts`, and proposes the next layout
@@ -39,6 +39,7 @@ import {
   SPACE_FACTOR,
   diskUseOf,
   factorsOf,
+  hostObstacle,
   majorityLeftMs,
   membershipObstacle,
   remainingIn,
@@ -213,12 +214,13 @@ export class AutomaticRemoval implements Mechanism {
   }
 
   #localObstacle(): string {
-    const { view, config } = this.#node;
+    const { view, config, upgrade } = this.#node;
     const passesOver = config.passOverAfterMs > 0;
     return (
       membershipObstacle(view, passesOver) ||
+      hostObstacle(view, upgrade.isFinished) ||
       replicaObstacle(view, factorsOf(this.#node)) ||
-      this.#missed.obstacle(view)
+      this.#missed.obstacle(view, upgrade.isFinished)
     );
   }
 

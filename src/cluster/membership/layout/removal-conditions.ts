@@ -2,9 +2,7 @@
  * The conditions under which the cluster removes the members that are down (automatic removal). They are pure
  * functions. An obstacle is a clause for `hutch doctor`, or "" if there is none.
  *
- * - A host has one vote, that of its node with the most time left. One machine with a fast clock decides nothing.
- * - Nodes with the default label `host1` share a host only if they share an address. On a single machine, each node
- *   counts as a host. Unlabelled machines must not be removed together.
+ * A host has one vote, that of its node with the most time left. One machine with a fast clock decides nothing.
  */
 import {
   type ValueOf,
@@ -16,7 +14,6 @@ import {
   u32,
   whole,
 } from "../../../base/encoding/message-table.ts";
-import { hostOfAddress } from "../../../base/machine/this-machine.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../quorum/operation.ts";
 import { LAYOUT_MEMBERS_MAX, type Layout, type LayoutMember } from "../../../ring/layout.ts";
@@ -24,9 +21,8 @@ import { zoneLevels } from "../../../ring/zones.ts";
 import { copiesIn } from "../../local/buckets/replica-count.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type ClusterView, ownersIn } from "../../local/view/cluster-view.ts";
+import { Hosts } from "./hosts.ts";
 
-/** The label of a node without the setting `host`. */
-const DEFAULT_HOST = "host1";
 /** Partitions differ in size, and new data takes more space until it is compacted. */
 export const SPACE_FACTOR = 2;
 /** The levels of `zoneLevels`, without the first. */
@@ -57,10 +53,23 @@ export function membershipObstacle(view: ClusterView, passesOver = true): string
   if (conflicts.size > 0 || (view.isChanging && !isStuck(view, passesOver)))
     return "the layout is changing";
   if (staged.size > 0) return "changes of the layout are staged";
-  const affected = hostsOf(view.planned).filter((ids) => ids.some((id) => !view.isUp(id)));
-  if (affected.length > 1) return "nodes of more than one host are down";
   const behind = remainingIn(view).find((id) => !view.isServing(id) || absences.has(id));
   return behind === undefined ? "" : `${view.nameOf(behind)} has not caught up`;
+}
+
+/** @param isUpgraded whether all members are known to have left the previous release, whose lease needs one host */
+export function hostObstacle(view: ClusterView, isUpgraded: boolean): string {
+  const count = Hosts.inView(view).countOf(downIn(view));
+  const { atOnceMax } = Hosts.inLayout(view.layout);
+  if (count > atOnceMax)
+    return `nodes of more than ${atOnceMax === 1 ? "one host" : `${atOnceMax} hosts`} are down`;
+  if (count > 1 && !isUpgraded)
+    return "nodes of more than one host are down, and not all members are known to be upgraded";
+  return "";
+}
+
+export function downIn({ down, planned }: ClusterView): LayoutMember[] {
+  return down.map((id) => planned.get(id)!); // only planned members are down
 }
 
 /** The running change waits for a member that is down, and only its return or its removal ends that. */
@@ -96,7 +105,7 @@ export function layoutObstacle(
   remains: (id: NodeId) => boolean,
   active: readonly Layout[] = [layout],
 ): string {
-  const { members, q } = layout;
+  const { members } = layout;
   const remaining = members.filter(({ id }) => remains(id));
   const most = Math.max(...factors);
   if (remaining.length < most) return `too few nodes would remain for ${most} replicas`;
@@ -104,8 +113,17 @@ export function layoutObstacle(
   for (const [at, name] of LEVEL_NAMES.entries())
     if (after[at + 1]!.count < Math.min(most, before[at + 1]!.count))
       return `the replicas of a key would be spread over fewer ${name}`;
+  return majorityObstacle(active, factors, remains);
+}
+
+/** Whether each key keeps a majority of its replicas in all these layouts. */
+export function majorityObstacle(
+  active: readonly Layout[],
+  factors: readonly number[],
+  remains: (id: NodeId) => boolean,
+): string {
   for (const n of factors)
-    for (let partition = 0; partition < q; partition++)
+    for (let partition = 0; partition < active[0]!.q; partition++)
       if (active.some((each) => ownersIn(each, partition, n).filter(remains).length * 2 <= n))
         return `buckets with n = ${n} lack a majority of their replicas`;
   return "";
@@ -139,31 +157,9 @@ export function diskUseOf(store: NodeWith<"store">["store"]): DiskUse {
 
 /** The time until a majority of the hosts has waited long enough. It is infinite if no majority has reported. */
 export function majorityLeftMs(view: ClusterView, reports: OutageReports): number {
-  const votes = hostsOf(view.planned).map((ids) => {
+  const votes = Hosts.inView(view).groups.map((ids) => {
     const times = ids.flatMap((id) => reports.get(id)?.leftMs ?? []);
     return times.length === 0 ? Infinity : Math.max(...times);
   });
   return Float64Array.from(votes).sort()[Math.floor(votes.length / 2)]!;
-}
-
-/** The members that share a host with this node, including itself. */
-export function ownHostIn({ planned, self }: ClusterView): ReadonlySet<NodeId> {
-  return new Set(hostsOf(planned).find((ids) => ids.includes(self)));
-}
-
-/** The members by host. In a cluster on one host, each member counts as a host. */
-function hostsOf(planned: ClusterView["planned"]): readonly NodeId[][] {
-  return hostsOfMembers.getOrInsertComputed(planned, () => groupByHost([...planned.values()]));
-}
-
-const hostsOfMembers = new WeakMap<ClusterView["planned"], readonly NodeId[][]>();
-
-function groupByHost(members: readonly LayoutMember[]): NodeId[][] {
-  const hosts = [...Map.groupBy(members, hostOf).values()];
-  if (hosts.length === 1) return members.map(({ id }) => [id]);
-  return hosts.map((nodes) => nodes.map(({ id }) => id));
-}
-
-function hostOf({ zone: { dc, rack, host }, peerAddress }: LayoutMember): string {
-  return [dc, rack, host, host === DEFAULT_HOST ? hostOfAddress(peerAddress) : ""].join("\0");
 }

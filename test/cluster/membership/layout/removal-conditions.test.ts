@@ -1,10 +1,12 @@
 import { expect, test } from "bun:test";
 import {
   type OutageReport,
+  hostObstacle,
   majorityLeftMs,
   membershipObstacle,
   reportObstacle,
 } from "../../../../src/cluster/membership/layout/removal-conditions.ts";
+import { Hosts } from "../../../../src/cluster/membership/layout/hosts.ts";
 import { ClusterView } from "../../../../src/cluster/local/view/cluster-view.ts";
 import type { Member } from "../../../../src/gossip/member.ts";
 import { assignLayout } from "../../../../src/ring/assignment.ts";
@@ -45,9 +47,28 @@ test.each([
   ["a b c d- e-", "nodes of more than one host are down"],
   ["a a a a- a-", "nodes of more than one host are down"],
   ["a b c host1- host1-", "nodes of more than one host are down"],
-  ["a b~ c d-", "n2 has not caught up"],
-])("membershipObstacle() of %s is %p", (hosts, obstacle) => {
-  expect(membershipObstacle(viewOf(hosts))).toBe(obstacle);
+  ["a b c d e f g- h-", "nodes of more than one host are down"],
+  ["a b c d e f g h- i- i-", ""],
+  ["a b c d e f g- h- i-", "nodes of more than 2 hosts are down"],
+])("hostObstacle() of %s is %p", (hosts, obstacle) => {
+  expect(hostObstacle(viewOf(hosts), true)).toBe(obstacle);
+});
+
+test.each([
+  [1, 1],
+  [8, 1],
+  [9, 2],
+  [17, 3],
+  [57, 8],
+  [100, 8],
+])("of %d hosts, %d may be removed at once", (length, wanted) => {
+  const { layout } = viewOf(Array.from({ length }, (_, at) => `h${at}`).join(" "));
+  expect(Hosts.inLayout(layout).atOnceMax).toBe(wanted);
+});
+
+test("membershipObstacle() waits for a member that is syncing", () => {
+  expect(membershipObstacle(viewOf("a b c d-"))).toBe("");
+  expect(membershipObstacle(viewOf("a b~ c d-"))).toBe("n2 has not caught up");
 });
 
 test("membershipObstacle() waits for a running change", () => {
