@@ -8,15 +8,15 @@
  *   view-up, view-down              one real node among 1,000 members, idle for `--rounds` of `--seconds`;
  *                                   `--profile DIRECTORY` writes its CPU profile (`nodes/real-view.ts`)
  *   view-cpu                        the CPU time of one idle real node among 10, 100 and 1,000 members
- *   real                            20 real nodes, one killed and one joining; `--restart-killed` restarts the killed
- *                                   node before the join (`nodes/real-cluster.ts`)
+ *   real                            the drill: clusters of real nodes start, idle, and suffer faults under load
+ *                                   (`nodes/drill/drill.ts` has its method and its options)
  *
  * `--kinds` also prints the requests between nodes by kind.
  */
 import { parseArgs } from "node:util";
 import { COST_PARTS, printCosts } from "./nodes/costs.ts";
+import { DRILL_OPTIONS, drillOptionsOf, runDrills } from "./nodes/drill/drill.ts";
 import { printIdleCpu } from "./nodes/idle-cpu.ts";
-import { printRealCluster } from "./nodes/real-cluster.ts";
 import { printRealIdleCpu } from "./nodes/real-idle-cpu.ts";
 import { printLargeView } from "./nodes/real-view.ts";
 import { printScenario } from "../test/harness/scale/scenario.ts";
@@ -33,7 +33,8 @@ const PARTS: readonly string[] = [
 
 const { values: options } = parseArgs({
   options: {
-    sizes: { type: "string", default: "10,30,100" },
+    ...DRILL_OPTIONS,
+    sizes: { type: "string" },
     only: { type: "string", default: PARTS.join() },
     partitions: { type: "string" },
     nodes: { type: "string", default: "100" },
@@ -42,7 +43,6 @@ const { values: options } = parseArgs({
     rounds: { type: "string", default: "5" },
     seconds: { type: "string", default: "5" },
     profile: { type: "string" },
-    "restart-killed": { type: "boolean", default: false },
     kinds: { type: "boolean", default: false },
   },
 });
@@ -57,7 +57,9 @@ function countOf(option: string, text: string, least: number): number {
   return refuse(`--${option} takes whole numbers from ${least}, not "${text}"`);
 }
 
-const sizes = options.sizes.split(",").map((text) => countOf("sizes", text, 3));
+const sizesOr = (usual: string, least: number): number[] =>
+  (options.sizes ?? usual).split(",").map((text) => countOf("sizes", text, least));
+const sizes = sizesOr("10,30,100", 3);
 const partitions =
   options.partitions === undefined ? undefined : countOf("partitions", options.partitions, 16);
 const scenario = {
@@ -71,6 +73,9 @@ const seconds = countOf("seconds", options.seconds, 1);
 const parts = new Set(options.only.split(","));
 for (const part of parts)
   if (!PARTS.includes(part)) refuse(`No part "${part}": there are ${PARTS.join(", ")}`);
+const drill = parts.has("real")
+  ? { ...drillOptionsOf(options), sizes: sizesOr("6,24", 6), partitions, rounds, seconds }
+  : undefined;
 
 if (COST_PARTS.some((part) => parts.has(part)))
   printCosts({ sizes, parts, partitions, showsKinds: options.kinds });
@@ -80,4 +85,4 @@ for (const others of ["up", "down"] as const)
   if (parts.has(`view-${others}`))
     await printLargeView({ others, rounds, seconds, profile: options.profile });
 if (parts.has("view-cpu")) await printRealIdleCpu(rounds, seconds);
-if (parts.has("real") && !(await printRealCluster(options["restart-killed"]))) process.exitCode = 1;
+if (drill !== undefined && !(await runDrills(drill))) process.exitCode = 1;

@@ -10,12 +10,19 @@ export const CLUSTER = "bench";
 const MAIN = join(import.meta.dir, "..", "..", "src", "cli", "main.ts");
 /** The time for which a join waits for a node that is down. The default is five minutes. */
 const PASS_OVER_AFTER = "10s";
+/** The kernel ends the node with the bench, even if the bench gets SIGKILL. */
+const WITH_PARENT = Bun.which("setpriv") === null ? [] : ["setpriv", "--pdeathsig", "KILL"];
 const POLL_MS = 250;
 const WAIT_MS_MAX = 90_000;
 const LOG_CHARS_SHOWN = 4000;
 
 /** The first exit of a node that the bench did not cause. */
 let unexpectedExit: Error | undefined;
+
+/** Throws with the end of its log if any node has exited by itself. */
+export function expectNoExit(): void {
+  if (unexpectedExit !== undefined) throw unexpectedExit;
+}
 
 export interface RealNodeOptions {
   readonly name: string;
@@ -24,6 +31,12 @@ export interface RealNodeOptions {
   readonly seeds: readonly string[];
   /** Arguments for Bun itself. */
   readonly runtime?: readonly string[];
+  /** The words that start hutch, instead of Bun with the source. */
+  readonly program?: readonly string[];
+  /** Further settings. */
+  readonly args?: readonly string[];
+  /** The directory for the logs, one for each start. */
+  readonly logs?: string;
 }
 
 export class RealNode {
@@ -31,24 +44,42 @@ export class RealNode {
   readonly url: string;
   readonly dataDir: string;
   readonly #command: readonly string[];
+  readonly #logs: string;
   #child: Bun.Subprocess;
+  #starts = 0;
   #isKilled = false;
 
-  constructor({ name, directory, ports, seeds, runtime = [] }: RealNodeOptions) {
+  constructor(options: RealNodeOptions) {
+    const { name, directory, ports, seeds, runtime = [], args = [], logs = directory } = options;
+    const { program = [process.execPath, ...runtime, MAIN] } = options;
+    this.#logs = logs;
     this.name = name;
     this.url = `http://${HOST}:${ports.client}`;
     this.dataDir = join(directory, name);
     this.#command = [
-      ...[process.execPath, ...runtime, MAIN, "serve", "--node-id", name, "--cluster", CLUSTER],
+      ...[...WITH_PARENT, ...program, "serve", "--node-id", name, "--cluster", CLUSTER],
       ...["--listen", `${HOST}:${ports.client}`, "--peer", `${HOST}:${ports.peer}`],
       ...["--data-dir", this.dataDir, "--seeds", seeds.join(), "--host", name],
-      ...["--pass-over-after", PASS_OVER_AFTER],
+      ...["--pass-over-after", PASS_OVER_AFTER, ...args],
     ];
     this.#child = this.#spawn();
   }
 
+  get pid(): number {
+    return this.#child.pid;
+  }
+
+  get isRunning(): boolean {
+    return !this.#isKilled;
+  }
+
+  get logFile(): string {
+    return join(this.#logs, `${this.name}.${this.#starts}.log`);
+  }
+
   #spawn(): Bun.Subprocess {
-    const child = spawnServer(this.#command, `${this.dataDir}.log`);
+    this.#starts++;
+    const child = spawnServer(this.#command, this.logFile);
     this.#isKilled = false;
     void child.exited.then((code) => {
       if (!this.#isKilled) unexpectedExit ??= this.#failure(`exited with code ${code}`);
@@ -57,7 +88,7 @@ export class RealNode {
   }
 
   #failure(what: string): Error {
-    const log = readFileSync(`${this.dataDir}.log`, "utf8").slice(-LOG_CHARS_SHOWN);
+    const log = readFileSync(this.logFile, "utf8").slice(-LOG_CHARS_SHOWN);
     return new Error(`Node ${this.name} ${what}. Its log ends with:\n${log}`);
   }
 
@@ -65,7 +96,7 @@ export class RealNode {
     this.#child = this.#spawn();
   }
 
-  signal(name: "SIGUSR2"): void {
+  signal(name: "SIGUSR2" | "SIGSTOP" | "SIGCONT"): void {
     this.#child.kill(name);
   }
 
@@ -89,7 +120,7 @@ export class RealNode {
   async until(what: string, isDone: () => Promise<boolean>): Promise<void> {
     const deadlineMs = performance.now() + WAIT_MS_MAX;
     while (!(await isDone())) {
-      if (unexpectedExit !== undefined) throw unexpectedExit;
+      expectNoExit();
       if (performance.now() > deadlineMs) throw this.#failure(`did not ${what}`);
       await Bun.sleep(POLL_MS);
     }

@@ -16,6 +16,7 @@ import { type Protocol, hutchProtocol } from "../../src/load/protocol.ts";
 import { Load } from "../../src/load/load-generator.ts";
 import { CallLoad, type StoreLoad } from "./call-load.ts";
 import { etcdClient } from "./etcd-client.ts";
+import { cpuSecondsOfProcess } from "./process-costs.ts";
 import type { RunningLoad } from "./run-load.ts";
 import { type Ports, freePorts } from "../../test/harness/free-port.ts";
 import { type ClusterOptions, ClusterProcess } from "../../test/harness/node-process.ts";
@@ -25,8 +26,6 @@ const START_MS_MAX = 30_000;
 const STOP_MS_MAX = 10_000;
 const PROBE_TIMEOUT_MS = 2000;
 const LOG_CHARS_SHOWN = 2000;
-/** `USER_HZ`, the unit of the times in `/proc`. */
-const TICKS_PER_SECOND = 100;
 const HOST = "127.0.0.1";
 export const CHECKOUT = join(import.meta.dir, "..", "..");
 
@@ -59,12 +58,8 @@ const hasEnded = ({ exitCode, signalCode }: Bun.Subprocess): boolean =>
   exitCode !== null || signalCode !== null;
 
 function cpuSecondsOf(children: readonly Bun.Subprocess[]): number {
-  let ticks = 0;
-  for (const { pid } of children.filter((child) => !hasEnded(child))) {
-    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ");
-    ticks += Number(fields[11]) + Number(fields[12]);
-  }
-  return ticks / TICKS_PER_SECOND;
+  const running = children.filter((child) => !hasEnded(child));
+  return running.reduce((sum, { pid }) => sum + cpuSecondsOfProcess(pid), 0);
 }
 
 /** Ends the processes, by force after `STOP_MS_MAX`, and removes their directory. */
