@@ -86,6 +86,13 @@ export const CLAIM_BUGS: readonly PlantedBug[] = [
     "this.#unconfirmedUntilMs = nowMs + IDEMPOTENCY_WINDOW_MS;",
     "",
   ),
+  foundIn("saved claims do not cover the only node that has met a lost generation")(
+    "saved-claims-cover-silent-nodes",
+    "A node takes the silence of a member for a confirmation of its saved claims.",
+    MISSED,
+    "of silent)",
+    "of silent.slice(0, 0))",
+  ),
   foundIn("a node hears no claim that it cannot save")(
     "claim-heard-after-saving",
     "A stopping node confirms a claim that the next start lacks.",

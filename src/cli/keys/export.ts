@@ -198,7 +198,7 @@ async function exportTable(
   if (crdtCount > 0)
     note(
       `hutch: warning: the table has ${counted(crdtCount, "CRDT")} as plain JSON; ` +
-        "import it with --crdt, or export NDJSON, which keeps them",
+        `${crdtCount === count ? "import it with --crdt, or " : ""}export NDJSON, which keeps them`,
     );
   if (table.movedCount > 0)
     note(

@@ -178,9 +178,10 @@ export class Syncing {
 
   /** Nothing is missing any more. */
   private leave(lastGeneration: number): void {
+    const silent = this.node.view.others.filter((id) => !this.session?.held.has(id));
     this.session = undefined;
     this.knownGeneration = Math.max(this.knownGeneration, lastGeneration);
-    this.node.cluster.claims.missed.confirmSaved();
+    this.node.cluster.claims.missed.confirmSaved(silent);
     this.node.logger.info("serving");
     this.node.data.state.caughtUp(() => this.gossip.setSelf({ phase: "serving" }));
   }

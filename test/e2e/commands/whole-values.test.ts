@@ -51,6 +51,24 @@ test("a listing copies a CRDT as one, and a table warns of it", async () => {
   expect(table.stderr).toContain("1 CRDT as plain JSON; import it with --crdt");
   expect((await run(["import", "tabled", "-", "--crdt"], table.stdout)).exitCode).toBe(0);
   expect(await addTea("tabled")).toEqual({ tea: 2 });
+  await client.bucket("source").put("plain", [3, 1, 1]);
+  const mixed = await run(["export", "source", "-", "--format", "csv"]);
+  expect(mixed.stderr).toContain("1 CRDT as plain JSON; export NDJSON");
+});
+
+test("an export of a plain value is not written over the cart that it has become", async () => {
+  await client.bucket("converted").put("7", { tea: 1 });
+  const exported = await run(["export", "converted", "-"]);
+  await client.bucket("converted").patch("7", { replace: { tea: 1 } });
+  const write = () => run(["import", "converted", "-", "--mode", "write"], exported.stdout);
+  expect(await write()).toMatchObject({
+    exitCode: 78,
+    stderr: expect.stringContaining("--replace-crdt"),
+  });
+  expect(await addTea("converted")).toEqual({ tea: 2 });
+  await run(["put", "converted/7", "{}", "--replace-crdt"]);
+  expect((await write()).exitCode).toBe(0);
+  expect(await client.bucket("converted").get("7")).toEqual({ tea: 1 });
 });
 
 for (const strong of [false, true])

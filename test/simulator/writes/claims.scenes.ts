@@ -2,6 +2,7 @@
 import { deepStrictEqual as same, ok } from "node:assert";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { CLAIMED_WRITES_MAX, WAKING_MS } from "../../../src/cluster/local/replica/claims.ts";
+import { MissedClaims } from "../../../src/cluster/local/replica/missed-claims.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
@@ -182,6 +183,19 @@ const AIMED = Object.keys(FAULTS).flatMap((fault) => [
   [`a conditional write is stored once after a ${fault}`, () => silentCoordinator(fault, create)],
 ]);
 
+/** As if the claimant had responded at the start, and had fallen silent again before it replicated its write. */
+function restartConfirmed(node: ScriptedNode, other: ScriptedNode, end = stop): void {
+  const { confirmSaved } = MissedClaims.prototype;
+  MissedClaims.prototype.confirmSaved = function () {
+    confirmSaved.call(this, []);
+  };
+  try {
+    restartBeside(node, other, end);
+  } finally {
+    MissedClaims.prototype.confirmSaved = confirmSaved;
+  }
+}
+
 export const CLAIM_SCENES: Record<string, () => void> = {
   ...Object.fromEntries(AIMED),
   "one replica that has the claim is enough"() {
@@ -225,7 +239,7 @@ export const CLAIM_SCENES: Record<string, () => void> = {
   "an increment counts once although the only replica with its claim stops cleanly, twice"() {
     const [a, b, c] = withOneWitness();
     forgotten([a, b, c], () => {
-      for (const _ of [1, 2]) restartBeside(b, c, stop);
+      for (const _ of [1, 2]) restartConfirmed(b, c);
       c.patch("beside", ONE_MORE, ONCE);
     });
   },
@@ -233,14 +247,14 @@ export const CLAIM_SCENES: Record<string, () => void> = {
     const [a, b, c] = withOneWitness();
     forgotten([a, b, c], () => {
       restartBeside(b, c);
-      restartBeside(b, c, stop);
+      restartConfirmed(b, c);
     });
   },
   "a clean stop keeps the presumption of an eviction"() {
     const [a, b, c] = withOneWitness();
     forgotten([a, b, c], () => {
       for (let at = 0; at < CLAIMED_WRITES_MAX; at++) b.local.cluster.claims.begin(utf8(`${at}`));
-      restartBeside(b, c, stop);
+      restartConfirmed(b, c);
     });
   },
   "saved claims are void after a generation that crashes, or stops without saving as 0.12.0 does"() {
@@ -251,7 +265,7 @@ export const CLAIM_SCENES: Record<string, () => void> = {
     for (const end of [kill, stopWithoutSaving]) {
       const [a, b, c] = withOneWitness();
       b.restart();
-      forgotten([a, b, c], () => restartBeside(b, c, end));
+      forgotten([a, b, c], () => restartConfirmed(b, c, end));
     }
   },
   "saved claims are void in a copy"() {
@@ -277,6 +291,27 @@ export const CLAIM_SCENES: Record<string, () => void> = {
     start(b);
     cluster.until("it is back", () => c.local.view.isUp(b.id));
     same(retry(c), UNKNOWN);
+  },
+  "saved claims do not cover the only node that has met a lost generation"() {
+    const [a, b, c] = formed();
+    const { cluster } = a;
+    b.stop();
+    const image = machineOf(b).disk.image.copy();
+    c.stop();
+    const startAll = (...nodes: ScriptedNode[]): void => {
+      nodes.forEach(start);
+      const serve = (): boolean => nodes.every(({ id, local }) => local.view.isServing(id));
+      cluster.until("they serve", serve, MINUTE_MS);
+    };
+    startAll(b);
+    a.patch("beside", ONE_MORE, { idempotencyKey: "beside", isFirstAttempt: true });
+    cluster.down(a);
+    b.stop();
+    machineOf(b).replaceDisk(image);
+    startAll(b, c);
+    const outcomeAt = (node: ScriptedNode) =>
+      codeOf(() => node.patch("beside", ONE_MORE, { idempotencyKey: "beside" }));
+    same([b, c].map(outcomeAt), [UNKNOWN, UNKNOWN]);
   },
   "a node hears no claim that it cannot save"() {
     const [a, b] = formed();

@@ -124,7 +124,8 @@ export const CONDITION_SCENES: Record<string, () => void> = {
       cluster.down(c);
       same(outcomeAt(a, write, "winner"), "accepted");
       cluster.up(c);
-      for (const node of [b, c]) node.put("k", "later", { context: node.get("k").context });
+      for (const node of [b, c])
+        node.put("k", "later", { context: node.get("k").context, replacesCrdt: true });
       for (const node of [a, b]) node.restart();
       for (const node of [a, b, c]) same(outcomeAt(node, write, "winner"), "accepted");
       same(a.values("k"), ["later"]);

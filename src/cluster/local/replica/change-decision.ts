@@ -38,23 +38,27 @@ export function decideChange(
 
 /**
  * Invariant (CRDT stays): a PUT that does not ask for it replaces no live CRDT. Only the coordinator's own state is
- * looked at. A PUT whose coordinator lacks the CRDT becomes its sibling.
+ * looked at. A PUT whose coordinator lacks the CRDT becomes its sibling, unless its context covers it.
  */
 export function refusalOverCrdt(
   before: Record,
   { kind, replacesCrdt }: WriteRequest,
   { properties, nowMs }: WriteSetting,
 ): HutchError | undefined {
-  if (kind !== "put" || replacesCrdt === true || !hasPieces(before)) return undefined;
-  const { parts, memos } = piecesOf(before);
-  const endsAtMs = expiryOf(parts, memos);
-  const isLive = parts.length > 0 && (endsAtMs === 0 || endsAtMs > nowMs);
-  if (!isLive || properties.conflicts === "lww") return undefined;
+  if (kind !== "put" || replacesCrdt === true || !holdsCrdt(before, nowMs)) return undefined;
+  if (properties.conflicts === "lww") return undefined;
   return new HutchError(
     "wrong-type",
     `Cannot write a plain value: the key holds a CRDT; ${WRITE_AS_CRDT}; to make it a plain value, which no PATCH ` +
       "can change, send X-Replace-Crdt: true (the option replaceCrdt, or --replace-crdt)",
   );
+}
+
+export function holdsCrdt(record: Record, nowMs: number): boolean {
+  if (!hasPieces(record)) return false;
+  const { parts, memos } = piecesOf(record);
+  const endsAtMs = expiryOf(parts, memos);
+  return parts.length > 0 && (endsAtMs === 0 || endsAtMs > nowMs);
 }
 
 function changed(before: Record, request: WriteRequest, setting: WriteSetting): WriteDecision {

@@ -4,7 +4,7 @@
  *
  *   all nodes           after a start without saved claims, or after the disk has taken back a write or a generation;
  *                       with saved claims, until the other nodes have confirmed that these are the latest
- *   one node            after the eviction of its claim
+ *   one node            after the eviction of its claim, or if it was silent when the saved claims were confirmed
  *   an absent member    after a layout change has passed over it, because new replicas have not heard its claims
  *
  * Invariant: a presumption lasts at least as long as the claim that it stands for.
@@ -63,8 +63,14 @@ export class MissedClaims {
     for (const { node, leftMs } of evicted) this.noteEvicted(node, nowMs + leftMs);
   }
 
-  /** The other nodes have reported the generations that they know. A later one than the saver's takes `noteAll`. */
-  confirmSaved(): void {
+  /**
+   * The other nodes have reported the generations that they know. A later one than the saver's takes `noteAll`.
+   *
+   * @param silent each of these may be the only one that has met a later generation, and has claimed a write there
+   */
+  confirmSaved(silent: readonly NodeId[]): void {
+    if (this.#unconfirmedUntilMs > this.#clock.monoMs())
+      for (const node of silent) this.noteEvicted(node, this.#unconfirmedUntilMs);
     this.#unconfirmedUntilMs = -Infinity;
   }
 

@@ -36,6 +36,7 @@ import { knowsAll, merge } from "../../../causality/siblings.ts";
 import { unmarked } from "../../../causality/timeline.ts";
 import type { BucketKindName } from "../../../quorum/bucket-kind.ts";
 import type { BucketProperties, ExportedKey } from "../../../quorum/operation.ts";
+import { holdsCrdt } from "../../local/replica/change-decision.ts";
 import type {
   BackupSpan,
   LargeSource,
@@ -190,7 +191,8 @@ export class KeyRestore {
   ): Promise<RestoreOutcome> {
     const { kind } = this.#node.buckets.served(bucket);
     await this.#begin(bucket);
-    const { outcome, state } = await this.#plan(bucket, key, record, mode, undefined);
+    const { outcome, state, held } = await this.#plan(bucket, key, record, mode, undefined);
+    expectCrdtKept(held, merge(held, state), this.#node.nowMs());
     return (await this.#write(bucket, key, state, kind.name)) ? outcome : "newer";
   }
 
@@ -254,7 +256,7 @@ export class KeyRestore {
     saved: Record,
     mode: RestoreMode,
     span: BackupSpan | undefined,
-  ): Promise<RestorePlan & { readonly state: Record }> {
+  ): Promise<RestorePlan & { readonly state: Record; readonly held: Record }> {
     const node = this.#node;
     await untilReached(node, saved);
     const { held, knownFloors } = await this.#readInPage(bucket, key);
@@ -281,12 +283,12 @@ export class KeyRestore {
         mayBeCollected &&
         mayHaveDeleted(floors, maxHlc(saved), span && hlcOfWallMs(span.untilMs))
       )
-        return { outcome: isLive(held, nowMs) ? "newer" : "maybeDeleted", state: [] };
+        return { outcome: isLive(held, nowMs) ? "newer" : "maybeDeleted", state: [], held };
     }
-    if (write !== "rewrite") return { ...plan, state: this.#withNewDots(write, unsafe) };
+    if (write !== "rewrite") return { ...plan, held, state: this.#withNewDots(write, unsafe) };
     const aboveHlc = Math.max(maxHlc(held), maxHlc(saved));
     const tick = (): number => node.data.replica.clock.tick(nowMs, aboveHlc);
-    return { ...plan, state: rewritten(held, wanted, this.#actors.newRewriter(), tick) };
+    return { ...plan, held, state: rewritten(held, wanted, this.#actors.newRewriter(), tick) };
   }
 
   async #readInPage(
@@ -349,5 +351,15 @@ function refuseUnfit({ kind, properties }: Bucket, saved: Record): void {
     throw new HutchError(
       "value-too-large",
       "Cannot restore a large value into a linked bucket; unlink the bucket, or use another one",
+    );
+}
+
+/** Unlike a restore, an import is not asked to turn back a key whatever it holds (invariant "CRDT stays"). */
+function expectCrdtKept(before: Record, after: Record, nowMs: number): void {
+  if (holdsCrdt(before, nowMs) && !holdsCrdt(after, nowMs) && isLive(after, nowMs))
+    throw new HutchError(
+      "wrong-type",
+      "Cannot import a plain value: the key holds a CRDT; leave this record out, or first make the key a plain " +
+        "value, which no PATCH can change, with `hutch put --replace-crdt`",
     );
 }
