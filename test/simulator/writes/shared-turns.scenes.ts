@@ -1,6 +1,7 @@
 /** Several writes of one key in one turn, beside those of other keys: local, forwarded, and as merges. */
 import { expect } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
+import { STEADY_AFTER_MS } from "../../../src/cluster/local/node/steadiness.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { differencesIn } from "../../../src/simulator/contents.ts";
 import { type Call, HeldTurns, putOf, statusesOf } from "../../support/held-turns.ts";
@@ -200,6 +201,8 @@ export function burstsOfOneKey(seed: number): void {
   });
   // The first PATCH raises the format of the stores, which is a detour.
   cluster.call(0, incrementOf("first"));
+  // So is the read of a blind put at a node that has just started. Concurrent calls that take it keep no order.
+  cluster.world.run(STEADY_AFTER_MS);
   const [early, late] = prng.chance(0.5)
     ? (["local", "forwarded"] as const)
     : (["forwarded", "local"] as const);

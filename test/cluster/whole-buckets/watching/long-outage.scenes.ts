@@ -45,7 +45,8 @@ function resumeAfterOutage(seed: number, n: number, end: "delete" | "expiry" | "
   const hasHeard = told.includes(`"${key}","deleted"`);
   heal();
   const gone = end === "none" ? earlier : key;
-  const isCollected = () => cluster.stateOf(AWAY, "b", gone).every((hash) => hash === "");
+  const isCollected = () =>
+    cluster.explain(AWAY, "b", gone).owners.every((one) => one.reachable && one.stateHash === "");
   cluster.waitFor("the tombstone is collected", isCollected, 14_000);
 
   const statusSince = (since) => {
