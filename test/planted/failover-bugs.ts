@@ -75,14 +75,14 @@ export const FAILOVER_BUGS: readonly PlantedBug[] = [
   cutOffBug(
     "half-is-cut-off",
     "Half of the hosts count as a minority.",
-    "cluster/interface/admin/cut-off",
+    "cluster/local/view/minority",
     ">= hostCount(all)",
     "> hostCount(all)",
   ),
   cutOffBug(
     "cut-off-by-hosts-alone",
     "The survivors of a large rack are closed.",
-    "cluster/interface/admin/cut-off",
+    "cluster/local/view/minority",
     "< owners.length",
     "< Infinity",
   ),

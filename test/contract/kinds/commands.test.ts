@@ -120,17 +120,17 @@ test("strong: concurrent INCRs through all nodes get different numbers", () => {
   expect(numbers.toSorted((a, b) => a - b)).toEqual(sent.map((_, i) => i + 1));
 });
 
-test("FLUSHDB empties one cache on all nodes, or is refused while a node is down", () => {
+test("FLUSHDB empties one cache on all nodes, and skips one that is marked down", () => {
   const { cluster, redis } = clusterWith("flush", { one: cache, other: cache });
   for (const bucket of ["one", "other"]) for (const key of KEYS) redis(bucket, "SET", key, "v");
   expect(redis("one", "FLUSHDB")).toBe("OK");
   expect([redis("one", "EXISTS", ...KEYS), redis("other", "EXISTS", ...KEYS)]).toEqual([0, 30]);
   cluster.crash(2);
-  cluster.world.run(30_000);
-  const left = redis("other", "EXISTS", ...KEYS);
-  expect(left).toBeGreaterThan(0);
   expect(redis("other", "FLUSHDB")).toContain('node "n3" does not respond');
-  expect(redis("other", "EXISTS", ...KEYS)).toBe(left);
+  cluster.world.run(30_000);
+  expect(redis("other", "EXISTS", ...KEYS)).toBeGreaterThan(0);
+  expect(redis("other", "FLUSHDB")).toBe("OK");
+  expect(redis("other", "EXISTS", ...KEYS)).toBe(0);
 });
 
 test("while a part of a bucket cannot be read, a list without a `partial` flag is refused", () => {

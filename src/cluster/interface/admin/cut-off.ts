@@ -1,16 +1,13 @@
 /**
- * Decides whether this node is cut off, so that its clients are better served by another one.
- *
- * A node is in a minority if the members that it considers up are on fewer than half of the hosts, and also hold
- * fewer than half of the replicas. Either count alone would close the survivors of one large host or zone.
+ * Decides whether this node is cut off, so that its clients are better served by another one: it has been in a
+ * minority (`minority.ts`) for a while.
  *
  * Invariants:
  * - Of the two sides of a partition, at most one is cut off.
  * - Only membership counts. Failed requests do not, or an overload would close every node.
  */
-import type { NodeId } from "../../../gossip/member.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import type { ClusterView } from "../../local/view/cluster-view.ts";
+import { isInMinority } from "../../local/view/minority.ts";
 
 /** The verdict follows the view once that has been steady for this long. */
 export const CUT_OFF_STEADY_MS = 2000;
@@ -43,15 +40,4 @@ export class CutOff {
     this.#isInMinority = isMinority;
     this.#steadyAtMs = this.#node.clock.monoMs() + CUT_OFF_STEADY_MS;
   }
-}
-
-function isInMinority(view: ClusterView): boolean {
-  if (view.down.length === 0) return false;
-  const { members, owners } = view.readLayout;
-  const hostCount = (ids: readonly NodeId[]): number =>
-    new Set(ids.map((id) => view.voters.of(id))).size;
-  const all = members.map(({ id }) => id).filter((id) => view.planned.has(id));
-  if (2 * hostCount(all.filter((id) => view.isUp(id))) >= hostCount(all)) return false;
-  const areUp = members.map(({ id }) => view.isUp(id));
-  return 2 * owners.filter((member) => areUp[member]).length < owners.length;
 }

@@ -12,6 +12,7 @@ import type { MemberChange } from "../../../gossip/effects.ts";
 import type { Member, NodeId } from "../../../gossip/member.ts";
 import type { CacheReport, CacheSummary } from "../../../administration/reports.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { isInMinority } from "../../local/view/minority.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import { hear, survey } from "../../peers/topics.ts";
 import { type CacheCounts, CACHE_COUNTS } from "./cache-counts.ts";
@@ -76,7 +77,10 @@ export class CacheReports {
     return { caches, silent };
   }
 
-  /** Empties a cache. Every member has to respond, because an unreachable one would keep serving its keys. */
+  /**
+   * Empties a cache. Every member that is up has to respond, or it would keep serving its keys. One that is marked down
+   * drops its entries when it hears of that (`cache-primary.ts`). A minority may itself be cut off, so it skips none.
+   */
   async flush(bucket: string): Promise<void> {
     const down = await this.firstSilent(EMPTY_BYTES);
     if (down !== undefined)
@@ -94,10 +98,10 @@ export class CacheReports {
       );
   }
 
-  /** Sends `body` to all other nodes, and returns the name of one that has not responded. */
+  /** Sends `body` to the nodes that a flush needs, and returns the name of one that has not responded. */
   private async firstSilent(body: Uint8Array): Promise<string | undefined> {
     const { view } = this.node;
-    const { others } = view;
+    const others = isInMinority(view) ? view.others : view.others.filter((id) => view.isUp(id));
     const heard = await this.askAll(others, body);
     const silent = others.find((node) => !heard.has(node));
     return silent && view.nameOf(silent);
