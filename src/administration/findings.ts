@@ -41,6 +41,7 @@ export const FINDING_CODES = [
   "value-nearly-full",
   "large-memos",
   "kind-change-in-doubt",
+  "kind-change-refused",
   "redis-writes-refused",
   "strong-votes-blocked",
   "strong-votes-missing",

@@ -138,6 +138,8 @@ interface BucketApi {
   cacheReport(): Promise<CacheReport>;
   /** The caches that refuse writes on this node. */
   fullCaches?(): readonly string[];
+  /** The buckets whose change of kind this node has lately refused, because a member is down. */
+  refusedKinds?(): readonly string[];
   nearlyFullCollections?(): NearlyFullCollection[];
 
   names(): readonly string[];

@@ -44,6 +44,23 @@ function fullValueFindings(all: readonly NotedCollection[]): Finding[] {
   );
 }
 
+export function refusedKindFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const buckets = nodes.flatMap(({ refusedKinds = [] }) => refusedKinds);
+  return about(
+    nodes.filter(({ refusedKinds = [] }) => refusedKinds.length > 0),
+    {
+      code: "kind-change-refused",
+      severity: "warning",
+      remedy:
+        "Start the members that are down, or run `hutch remove` for those that are lost for good, and repeat the " +
+        "request. Create strong buckets, caches and Redis databases in advance, while all members are up.",
+    },
+    () =>
+      `A change of the kind of bucket ${listed(buckets)}, or its first Redis write, was refused, ` +
+      "because that needs all members.",
+  );
+}
+
 export function fenceFindings(nodes: readonly CheckedNode[]): Finding[] {
   return about(
     nodes.filter(({ bucketsInDoubt = 0 }) => bucketsInDoubt > 0),

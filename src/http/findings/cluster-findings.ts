@@ -46,6 +46,7 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
       (bucket) => grant?.allowsBucket(bucket) !== false,
     ),
     fullCaches: node.fullCaches?.filter((bucket) => grant?.allowsBucket(bucket) !== false),
+    refusedKinds: node.refusedKinds?.filter((bucket) => grant?.allowsBucket(bucket) !== false),
     missingLinks: node.missingLinks?.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
     failingLinks: node.failingLinks.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
   }));

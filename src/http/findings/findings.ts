@@ -33,6 +33,7 @@ import {
 import {
   collectionFindings,
   fenceFindings,
+  refusedKindFindings,
   strongFindings,
   valueSizeFindings,
 } from "./bucket-findings.ts";
@@ -66,6 +67,7 @@ export function findingsOf(
     ...further,
     ...valueSizeFindings(checked),
     ...fenceFindings(checked),
+    ...refusedKindFindings(checked),
     ...strongFindings(checked),
     ...collectionFindings(checked),
     ...backupFindings(checked, unchecked.length === 0, nowMs),

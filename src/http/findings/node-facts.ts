@@ -48,6 +48,10 @@ export const NODE_FACTS = z.object({
     .optional()
     .describe("present if the memory keeps rising by more than the node's data explains"),
   fullCaches: z.array(z.string()).optional().describe("caches that refuse writes on this node"),
+  refusedKinds: z
+    .array(z.string())
+    .optional()
+    .describe("buckets whose change of kind was refused in the last hour, while a member is down"),
   groupableBuckets: z
     .array(z.string())
     .optional()
@@ -178,11 +182,13 @@ export function ownFacts(services: HttpServices): NodeFacts {
   const memoryShortage = services.memory?.shortage;
   const fullCaches = services.kv.buckets.fullCaches?.().slice(0, FULL_CACHES_MAX) ?? [];
   const nearlyFullCollections = services.kv.buckets.nearlyFullCollections?.() ?? [];
+  const refusedKinds = [...(services.kv.buckets.refusedKinds?.() ?? [])];
   const groupableBuckets = services.admission.heavy.times.groupable();
   const unchosenDatabases = [...(services.kv.automaticKind?.unchosenDatabases() ?? [])];
   return {
     ...selfOf(services).facts(),
     ...(unchosenDatabases.length > 0 && { unchosenDatabases }),
+    ...(refusedKinds.length > 0 && { refusedKinds }),
     ...(groupableBuckets.length > 0 && { groupableBuckets }),
     ...services.others?.knockFacts?.(),
     ...(network && { network }),

@@ -66,6 +66,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["open-files-exhausted", { openFiles: { count: 900, limit: 1024 } }],
   ["open-files-limit-low", { openFiles: { count: 9, limit: 1024 } }],
   ["kind-change-in-doubt", { bucketsInDoubt: 1 }],
+  ["kind-change-refused", { refusedKinds: ["locks"] }],
   ["strong-votes-blocked", { recallWaitsFor: ["n9"] }],
   ["removal-pending", { removal: { nodes: ["b"], leftMs: HOUR, obstacle: "" } }],
   ["join-waits", { waitingJoins: [{ name: "b", reason: "Cannot move data", remedy: "wait" }] }],

@@ -86,6 +86,10 @@ export class BucketRequests {
     return this.#parts.caches.reports.all();
   }
 
+  refusedKinds(): readonly string[] {
+    return this.#parts.bucketAdmin.refusedKinds.names();
+  }
+
   fullCaches(): readonly string[] {
     return this.#parts.caches.caches.full();
   }

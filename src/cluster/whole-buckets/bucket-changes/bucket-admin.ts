@@ -34,6 +34,7 @@ import { kindIsChanging } from "../../local/buckets/bucket-fences.ts";
 import { kindOf } from "../../../quorum/bucket-kind.ts";
 import { changeKind } from "./kind-change.ts";
 import type { KindVoter } from "./kind-voter.ts";
+import { RefusedKinds } from "./refused-kinds.ts";
 import type { CacheReports } from "../../keys/cache/cache-reports.ts";
 import type { Caches } from "../../keys/cache/caches.ts";
 import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
@@ -66,6 +67,7 @@ interface Setting {
 }
 
 export class BucketAdmin {
+  readonly refusedKinds: RefusedKinds;
   private readonly node: LocalNode;
   private readonly listing: Listing;
   private readonly caches: Caches;
@@ -83,6 +85,7 @@ export class BucketAdmin {
     exchange: BucketExchange,
     layouts: LayoutManager | undefined,
   ) {
+    this.refusedKinds = new RefusedKinds(node);
     this.node = node;
     this.listing = listing;
     this.caches = caches;
@@ -266,8 +269,20 @@ export class BucketAdmin {
     return withN({ ...properties, cache: { ...cache, since } }, bucket);
   }
 
+  private setKind(
+    setting: Setting,
+    before: BucketProperties,
+    wanted: BucketProperties,
+  ): Promise<boolean> {
+    return this.tryKind(setting, before, wanted).catch((thrown: unknown) => {
+      if (thrown instanceof HutchError && thrown.code === "unavailable")
+        this.refusedKinds.note(setting.name);
+      throw thrown;
+    });
+  }
+
   /** Checks before raising the fence, so that a bucket in use does not refuse writes for a change that must fail. */
-  private async setKind(
+  private async tryKind(
     setting: Setting,
     before: BucketProperties,
     wanted: BucketProperties,
