@@ -88,7 +88,10 @@ export async function importState(shared: Coordination, imported: ImportedState)
   }
 }
 
-/** Settles with true if all replicas have the state. A state that may be suspect is judged before anything is sent. */
+/**
+ * Settles with true if each replica has the state, or is down. This node then keeps the hint, as for a strict write. A
+ * verified state gets none (`replication.ts`). A state that may be suspect is judged before anything is sent.
+ */
 function mergeInPage(
   { node, pages }: Coordination,
   { place, record, isPaged = false, isVerified = false }: ImportedState,
@@ -100,13 +103,22 @@ function mergeInPage(
   if (replicas === undefined) return undefined;
   if (!isVerified && replica.gate?.isSuspect(place.partition, [], record) === true)
     return undefined;
-  if (replicas.includes(node.id)) {
+  if (replicas.up.includes(node.id)) {
     node.time.trusted.nowMsForWrite();
     replica.witness(record, false);
   }
   const { internalKey } = place;
   const merge = { internalKey, record: encoded, isVerified, isConditional: false, tally };
-  return pages.merge(replicas, merge);
+  const merging = pages.merge(replicas.up, merge);
+  if (isVerified || replicas.down.length === 0) return merging;
+  const hinting = replicas.down.map((owner) =>
+    node.data.hints.add(owner, internalKey, encoded, undefined).catch((thrown: unknown) => {
+      // As after `hint-window`. A majority has the state without the hint.
+      if (!(thrown instanceof HutchError)) throw thrown;
+      node.events.unacknowledged.tell({ owner, internalKey });
+    }),
+  );
+  return Promise.all([merging, ...hinting]).then(([isStored]) => isStored);
 }
 
 export function mayBeDeleted(cause?: unknown): HutchError {

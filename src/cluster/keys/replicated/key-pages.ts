@@ -2,9 +2,10 @@
  * Reads and merges for work on many keys: the concurrent calls share one message to each replica
  * (docs/decisions/backups.md#pages-of-keys).
  *
- * Invariant: a page decides a key only unanimously. Every replica in every active layout has shown the same state, or
- * has stored the new one. That includes every quorum, and leaves nothing for read repair or for a hint. In any other
- * case the caller repeats the step on the path for single keys, which is safe because reads and merges are idempotent.
+ * Invariant: a page decides a key only unanimously. Every replica that is not down has shown the same state, or has
+ * stored the new one, and these are a majority in every active layout. That is a strict quorum, and leaves nothing for
+ * read repair. In any other case the caller repeats the step on the path for single keys, which is safe because reads
+ * and merges are idempotent.
  *
  * The caller is inside the request gate, as for any read or write.
  */
@@ -26,6 +27,12 @@ import {
 } from "./page-answers.ts";
 import { PAGE_TIMEOUT_MS, PageQueues } from "./page-queues.ts";
 
+/** The replicas of a key in all active layouts, each list in the order of preference. */
+export interface PagedReplicas {
+  readonly up: readonly NodeId[];
+  readonly down: readonly NodeId[];
+}
+
 export class KeyPages {
   readonly answers: PageAnswers;
   readonly #node: LocalNode;
@@ -39,23 +46,32 @@ export class KeyPages {
     this.#merges = new PageQueues(node, (replica, merges) => this.#mergeAt(replica, merges));
   }
 
-  /** All replicas of the key, its coordinator first; `undefined` unless each of them can take a page now. */
-  replicasOf(place: KeyPlace): readonly NodeId[] | undefined {
+  /** `undefined` unless each replica that is not down can take a page now, and these are a majority in each layout. */
+  replicasOf(place: KeyPlace): PagedReplicas | undefined {
     if (!place.bucket.kind.mergesVersions) return undefined;
-    const { cluster, peers } = this.#node;
-    const { primaries, holders } = cluster.replicaSets.of(place);
-    for (const { node, isSelf, isServing } of primaries) {
+    const { cluster, peers, view } = this.#node;
+    const set = cluster.replicaSets.of(place);
+    const down: NodeId[] = [];
+    for (const replica of set.primaries) {
+      const { node, isSelf, isServing } = replica;
+      if (set.isReplicaDown(replica) && view.planned.has(node)) {
+        down.push(node);
+        continue;
+      }
       const isSlow =
         cluster.aside.has(node) || this.#reads.avoids(node) || this.#merges.avoids(node);
       if (!isServing || isSlow) return undefined;
       if (!isSelf && !peers.isReachable(node)) return undefined;
     }
-    return holders;
+    if (down.length === 0) return { up: set.holders, down };
+    const upOf = (nodes: readonly NodeId[]) => nodes.filter((node) => !down.includes(node));
+    const hasQuorums = set.ownerSets.every((owners) => 2 * upOf(owners).length > owners.length);
+    return hasQuorums ? { up: upOf(set.holders), down } : undefined;
   }
 
-  /** The state on which all replicas agree, with the join of their floors; `undefined` in any other case. */
+  /** The state on which the replicas agree, with the join of their floors; `undefined` in any other case. */
   async read(place: KeyPlace): Promise<PagedRead | undefined> {
-    const replicas = this.replicasOf(place);
+    const replicas = this.replicasOf(place)?.up;
     if (replicas === undefined) return undefined;
     const { internalKey } = place;
     return (await this.#reads.ask(replicas, internalKey, internalKey.length)).reduce(agreed);

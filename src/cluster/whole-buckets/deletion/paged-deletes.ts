@@ -84,7 +84,9 @@ export class PagedDeletes {
   async #spread(place: KeyPlace, state: Record): Promise<boolean> {
     const { shared } = this.#parts;
     const { pages } = shared;
-    const replicas = pages.replicasOf(place);
+    const paged = pages.replicasOf(place);
+    // A replica that is down needs a hint, and may be the key's coordinator.
+    const replicas = paged?.down.length === 0 ? paged.up : undefined;
     const { internalKey } = place;
     const record = encodeState(state);
     const merge = { internalKey, record, isVerified: false, isConditional: true };

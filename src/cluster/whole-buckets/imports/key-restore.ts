@@ -104,9 +104,8 @@ export class KeyRestore {
   }
 
   takesPages(bucket: string): boolean {
-    const { buckets, view } = this.#node;
-    const { strong, cache } = buckets.entryOf(bucket)?.explicit ?? {};
-    return !strong && !cache && view.down.length === 0;
+    const { strong, cache } = this.#node.buckets.entryOf(bucket)?.explicit ?? {};
+    return !strong && !cache;
   }
 
   takesProperties(bucket: string, savedMs: number): boolean {
