@@ -2690,6 +2690,7 @@ async function readPage(response, isWhole) {
 // src/client/operations/prefix-deletion.ts
 var POLL_MS_MIN = 20;
 var POLL_MS_MAX = 1000;
+var NAMES_MAX = 4;
 
 class PrefixDeletion {
   #calls;
@@ -2746,7 +2747,13 @@ function refuseRange(prefix, options) {
   throw new RequestError("bad-request", `Cannot delete by prefix with the option "${name}": a job deletes the whole prefix; ` + "list the range with keys(), and delete its keys with batch()");
 }
 function unfinished(status) {
-  const { id, state, deleted, failed, problem } = status;
+  const { id, state, deleted, failed, problem, waitingFor = [] } = status;
+  if (state === "waiting") {
+    const more = waitingFor.length > NAMES_MAX ? " and others" : "";
+    const names = `${waitingFor.slice(0, NAMES_MAX).join(", ")}${more}`;
+    const what = names === "" ? "it is passing again" : `hints on ${names} may bring back more`;
+    return new HutchError("unavailable", `Cannot finish the deletion "${id}" yet: ${deleted} keys are deleted, and ${what}; ` + "the job goes on by itself, so do not start a new one");
+  }
   const how = state === "failed" ? `${failed} keys failed (${problem})` : "it was cancelled";
   return new HutchError("unavailable", `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; start a new one`);
 }

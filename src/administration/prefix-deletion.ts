@@ -1,11 +1,14 @@
 /** The types of a deletion by prefix, which the REST API and the cluster share. */
 
-export const DELETION_STATES = ["running", "done", "failed", "cancelled"] as const;
+/** A `waiting` job has finished its first pass, but not its late one. Frozen: indexes are stored; append only. */
+export const DELETION_STATES = ["running", "done", "failed", "cancelled", "waiting"] as const;
 export type DeletionState = (typeof DELETION_STATES)[number];
 
 /** Running jobs on one node. A further one is refused with `overloaded`. */
 export const DELETIONS_RUNNING_MAX = 4;
-/** Jobs that one node remembers. A further one replaces the oldest that has ended. */
+/** Waiting jobs on one node, including the running ones. A further one fails where it would wait. */
+export const DELETIONS_WAITING_MAX = 1000;
+/** Ended jobs that one node remembers. A further one replaces the oldest that has ended. */
 export const DELETIONS_KEPT_MAX = 64;
 /** The rate that the jobs of one node share, for the keys that they cannot delete in pages. */
 export const DELETED_KEYS_PER_SECOND = 2000;
@@ -38,6 +41,20 @@ export interface PrefixDeletion {
   readonly failedSample: readonly Uint8Array[];
   /** The reason for the latest failure that the job has given up on; "" for none. */
   readonly problem: string;
+  /** `undefined` for a job that cannot wait. */
+  readonly wait: DeletionWait | undefined;
+}
+
+export interface DeletionWait {
+  /** The ids of the members at the job's start, and the number of those that had been removed by then. */
+  readonly members: readonly string[];
+  readonly removedCount: number;
+  /** The members that may hold hints from before the job's start. */
+  readonly awaited: readonly { readonly id: string; readonly name: string }[];
+}
+
+export function hasEnded({ state }: PrefixDeletion): boolean {
+  return state !== "running" && state !== "waiting";
 }
 
 export interface DeletionPreview {

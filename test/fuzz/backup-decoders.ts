@@ -18,6 +18,11 @@ import {
   ONE_FLOOR,
 } from "../../src/cluster/local/node/floor-exchange.ts";
 import {
+  IMPORTS_ANSWER,
+  IMPORTS_QUESTION,
+  IMPORT_MARK,
+} from "../../src/cluster/local/node/import-marks.ts";
+import {
   PAGE_MERGED,
   PAGE_QUESTION,
   PAGE_READ,
@@ -30,6 +35,7 @@ const textOf = (input: Uint8Array): string => Buffer.from(input).toString("utf8"
 const json = (value: unknown): Uint8Array => utf8(JSON.stringify(value));
 
 const bucket = fc.constantFrom("demo", "users", "0.b_c-d");
+const member = fc.constantFrom("0123456789abcdef", "f".repeat(16));
 const names = fc.uniqueArray(bucket, { maxLength: 2 });
 const file = { name: "demo.ndjson", bytes: 9, parts: 1, sha256: "0".repeat(64) };
 const contentsOf = (name: string) => ({
@@ -149,13 +155,21 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
           bucket,
           prefix: fc.uint8Array(),
           startHlc: fc.nat(),
-          state: fc.constantFrom("running", "done", "failed", "cancelled"),
+          state: fc.constantFrom("running", "done", "failed", "cancelled", "waiting"),
           cursor: fc.uint8Array(),
           deletedCount: fc.nat(),
           keptCount: fc.nat(),
           failedCount: fc.nat(),
           failedSample: fc.array(fc.uint8Array(), { maxLength: 3 }),
           problem: fc.string(),
+          wait: fc.option(
+            fc.record({
+              members: fc.array(member, { maxLength: 3 }),
+              removedCount: fc.nat(),
+              awaited: fc.array(fc.record({ id: member, name: fc.string() }), { maxLength: 2 }),
+            }),
+            { nil: undefined },
+          ),
         }),
       ],
       ["keys/replicated/page-answers.ts PAGE_MERGED", PAGE_MERGED, fc.array(fc.boolean())],
@@ -181,6 +195,17 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
             ),
           }),
         ),
+      ],
+      ["local/node/import-marks.ts IMPORT_MARK", IMPORT_MARK, fc.nat()],
+      [
+        "local/node/import-marks.ts IMPORTS_QUESTION",
+        IMPORTS_QUESTION,
+        fc.record({ bucket, untilHlc: fc.nat() }),
+      ],
+      [
+        "local/node/import-marks.ts IMPORTS_ANSWER",
+        IMPORTS_ANSWER,
+        fc.record({ untilHlc: fc.nat(), forgottenHlc: fc.nat() }),
       ],
       ["local/node/floor-exchange.ts ONE_FLOOR", ONE_FLOOR, floors],
       [

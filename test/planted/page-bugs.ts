@@ -1,8 +1,11 @@
 /** Mistakes in the pages of keys, and in resumed scans. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const PAGES = "cluster/keys/replicated/key-pages.ts";
 const DELETES = "cluster/whole-buckets/deletion/paged-deletes.ts";
+
+const BESIDE_DEAD = "simulator/outages/upkeep-beside-dead.test.ts";
 
 const bug = (
   name: string,
@@ -33,6 +36,18 @@ export const PAGE_BUGS: readonly PlantedBug[] = [
     PAGES,
     "stored.every(Boolean)",
     "stored.some(Boolean)",
+  ),
+  bugOfTest(
+    "page-stored-by-minority",
+    "The replicas that are up acknowledge a page, however few they are.",
+    [BESIDE_DEAD, "a page is not stored by a minority of its replicas"],
+    ["cluster/keys/replicated/key-pages", "return hasQuorums ?", "return true ?"],
+  ),
+  bugOfTest(
+    "paged-import-without-hint",
+    "A replica that is down gets no hints for the pages of an import.",
+    [BESIDE_DEAD, "a restore and an import keep their pages beside a dead member"],
+    ["cluster/keys/replicated/import-state", "isVerified || replicas.down.length === 0", "true"],
   ),
   bug(
     "page-read-while-syncing",

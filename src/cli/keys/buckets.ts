@@ -197,6 +197,8 @@ export async function deleteBucket(bucket: string, options: Options): Promise<vo
   let refusal = await deleteIfEmpty(bucket, options);
   if (refusal !== undefined && withKeys) {
     await deletePrefix(bucket, { ...options, all: true, yes: true }).catch((cause: unknown) => {
+      if (cause instanceof HutchError && cause.code === "unavailable")
+        note(`bucket ${bucket} keeps its properties; delete it again when all nodes are up`);
       if (!(cause instanceof HutchError) || cause.code !== "read-only") throw cause;
       throw new HutchError(
         cause.code,

@@ -11,6 +11,8 @@ import { bucketPath } from "../wire/wire.ts";
 
 const POLL_MS_MIN = 20;
 const POLL_MS_MAX = 1000;
+/** An error names this many members. */
+const NAMES_MAX = 4;
 
 /** A key that is not UTF-8 comes as base64url. */
 export interface NamedKey {
@@ -27,7 +29,10 @@ export interface DeletionPreview {
 
 export interface DeletionStatus {
   readonly id: string;
-  readonly state: "running" | "done" | "failed" | "cancelled";
+  /** A `waiting` job has deleted the keys that it could list, and passes again by itself. */
+  readonly state: "running" | "waiting" | "done" | "failed" | "cancelled";
+  /** The members that a waiting job has to hear from, because they may hold hints for its keys. */
+  readonly waitingFor?: readonly string[];
   readonly deleted: number;
   /** Keys that were written after the start. */
   readonly kept: number;
@@ -63,10 +68,10 @@ export class PrefixDeletion {
   }
 
   /**
-   * Waits for the end of the job. The job goes on if `signal` aborts or a request fails, and this
+   * Waits for the job's first pass. The job goes on if `signal` aborts or a request fails, and this
    * method may then be called again.
    *
-   * @throws HutchError `unavailable` if the job has failed or was cancelled
+   * @throws HutchError `unavailable` if the job has failed, was cancelled, or is `waiting`
    */
   async done(options: CallOptions = {}): Promise<DeletionStatus> {
     for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
@@ -119,9 +124,19 @@ function refuseRange(prefix: string, options: Readonly<Record<string, unknown>>)
   );
 }
 
-/** The error for a job that has ended without deleting all its keys. */
+/** The error for a job that may have left keys. */
 export function unfinished(status: DeletionStatus): HutchError {
-  const { id, state, deleted, failed, problem } = status;
+  const { id, state, deleted, failed, problem, waitingFor = [] } = status;
+  if (state === "waiting") {
+    const more = waitingFor.length > NAMES_MAX ? " and others" : "";
+    const names = `${waitingFor.slice(0, NAMES_MAX).join(", ")}${more}`;
+    const what = names === "" ? "it is passing again" : `hints on ${names} may bring back more`;
+    return new HutchError(
+      "unavailable",
+      `Cannot finish the deletion "${id}" yet: ${deleted} keys are deleted, and ${what}; ` +
+        "the job goes on by itself, so do not start a new one",
+    );
+  }
   const how = state === "failed" ? `${failed} keys failed (${problem})` : "it was cancelled";
   return new HutchError(
     "unavailable",

@@ -8,6 +8,8 @@ export const CAPABILITIES = {
   unpaddedMessages: 17,
   /** A node applies the PATCH `replace`, and counts the initial parts of a counter once. */
   wholeCrdts: 17,
+  /** A node knows the topic `imports`, and marks its own imports (`node/import-marks.ts`). */
+  importMarks: 17,
   /** A node reads records with write ids (`node/finished-upgrade.ts`). */
   writeIds: 17,
 } as const;

@@ -138,6 +138,8 @@ export const EXCHANGE_TOPICS = [
   "join",
   /** The statistics of the receiver's caches (`cache/cache-counts.ts`). */
   "caches",
+  /** The times at which a bucket has had imports (`import-marks.ts`). */
+  "imports",
 ] as const;
 /** The topics by which replicas converge and stay equal. */
 export const REPAIR_TOPICS = [

@@ -35,6 +35,10 @@ export const DELETION = z.object({
   prefixB64: z.string().optional().describe("in place of a prefix that is not UTF-8"),
   startedAt: z.string(),
   state: z.enum(DELETION_STATES),
+  waitingFor: z
+    .array(z.string())
+    .optional()
+    .describe("of a waiting job: the members that may hold hints; empty during its late pass"),
   deleted: z.number().int(),
   kept: z.number().int().describe("keys that were written after the start"),
   failed: z.number().int(),
@@ -203,6 +207,7 @@ function jobJson(job: PrefixDeletion): DeletionJson {
     ...(prefix === undefined ? { prefixB64: base64url(job.prefix) } : { prefix }),
     startedAt: rfc3339(wallMsOfHlc(job.startHlc)),
     state: job.state,
+    ...(job.state === "waiting" && { waitingFor: job.wait?.awaited.map(({ name }) => name) ?? [] }),
     deleted: job.deletedCount,
     kept: job.keptCount,
     failed: job.failedCount,

@@ -2,8 +2,8 @@
  * Deletions by prefix in the shared bucket, and tenants: a bucket with a quota is filled, emptied, dropped and used
  * again.
  *
- * Invariants: a job that is `done` has left no earlier key, and no job takes a later one. A quota refuses no delete,
- * and a bucket that holds a key is not dropped.
+ * Invariants: a job that is `done` has left no earlier key, and no job takes a later one. No job waits in a whole
+ * cluster. A quota refuses no delete, and a bucket that holds a key is not dropped.
  */
 import type { PlannedFeature } from "../plan.ts";
 import type { Entry } from "./ledger.ts";
@@ -136,7 +136,8 @@ export class Deletions implements WorkloadRun {
     const { caller, stage } = this.#client;
     const { status, text, endMs } = await caller.call("GET", job.path, { node: job.node });
     const state = status === 200 ? (JSON.parse(text) as { state: string }).state : "";
-    if (status === 404 || (status === 200 && state !== "running")) this.#running.delete(job);
+    const isOpen = state === "running" || state === "waiting";
+    if (status === 404 || (status === 200 && !isOpen)) this.#running.delete(job);
     if (state !== "done") return false;
     for (const entry of job.earlier) {
       entry.story.push(`${endMs.toFixed(0)} the deletion is done`);

@@ -82,8 +82,8 @@ test("counters, large values, caches and a deletion by prefix are right after an
   cluster.world.run(12_000);
   const job = cluster.json(NEAR, begun.headers.get("Location")!);
   // The absent member may hold hints.
-  const problem = expect.stringContaining("does not respond");
-  expect(job).toMatchObject({ state: "failed", problem, deleted: KEYS.length });
+  const waitingFor = [cluster.names[AWAY]];
+  expect(job).toMatchObject({ state: "waiting", waitingFor, deleted: KEYS.length });
 
   comeBack(cluster);
   expectEach(each(cluster, AWAY, "PATCH b/count-", "ALL", INCREMENT), 200);

@@ -41,9 +41,8 @@ test("a deletion by prefix waits for the hints", () => {
   expect(keysOf(cluster)).toEqual([]);
 });
 
-test("if the hints stay, a backup warns, and a deletion does what it can and fails", async () => {
+test("if the hints stay, a backup warns, and a deletion does what it can and waits", async () => {
   const cluster = withHiddenKey("1h");
-  const problem = expect.stringContaining("are not delivered yet");
   await using site = new Site();
   await using server = Bun.serve({
     hostname: "127.0.0.1",
@@ -57,31 +56,11 @@ test("if the hints stay, a backup warns, and a deletion does what it can and fai
   const saved = await site.storeAt(server.url.origin).run("snapshot", "save", site.path("saved"));
   expect(expectExit(saved, 0).stderr).toContain("bucket b: 1 key");
   expect(saved.stderr).toContain("the backup may lack writes");
-  expect(deleteAll(cluster)).toMatchObject({ state: "failed", problem });
+  expect(deleteAll(cluster)).toMatchObject({ state: "waiting" });
   expect(keysOf(cluster)).not.toContain("seen");
 });
 
-test("a deletion fails while a fallback node is down, whose hints bring a key back", () => {
-  const cluster = new SimCluster("down", { nodes: 4 }).form();
-  const owners = cluster.ownersOf("b", "hidden");
-  const fallback = cluster.present.find((index) => !owners.includes(index))!;
-  const swap = (down: readonly number[], up: readonly number[]): void => {
-    for (const index of down) cluster.crash(index);
-    for (const index of up) cluster.restart(index);
-    cluster.world.run(60_000);
-  };
-  swap(owners, []);
-  expectStatus(cluster, fallback, "PUT kv/b/hidden?consistency=ONE", 200, "v");
-  swap([fallback], owners);
-  const job = deleteAll(cluster, "b?prefix=hid", owners[0]);
-  swap([], [fallback]);
-  expect(keysOf(cluster)).toEqual(["hidden"]);
-  const problem = expect.stringContaining(`node "${cluster.names[fallback]}" does not respond`);
-  expect(job).toMatchObject({ state: "failed", problem });
-  expect(deleteAll(cluster)).toMatchObject({ state: "done", deleted: 1 });
-});
-
-test("a silent node fails a deletion only if it is a fallback node of its keys", () => {
+test("a silent node holds up a deletion only if it is a fallback node of its keys", () => {
   const cluster = new SimCluster("group", { nodes: 4 }).form();
   const [first, second] = cluster.ownersOf("g:grouped", "a/1") as [number, number];
   const init = { method: "PUT", headers: { "Content-Type": "application/json" } };
@@ -93,5 +72,5 @@ test("a silent node fails a deletion only if it is a fallback node of its keys",
   cluster.world.run(20_000);
   for (const query of ["g:grouped?prefix=a/", "wide?all=1", "strong?all=1"])
     expect(deleteAll(cluster, query, first)).toMatchObject({ state: "done" });
-  expect(deleteAll(cluster, "g:grouped?prefix=a", first)).toMatchObject({ state: "failed" });
+  expect(deleteAll(cluster, "g:grouped?prefix=a", first)).toMatchObject({ state: "waiting" });
 });

@@ -21,6 +21,7 @@ export const FEATURES: Record<string, Feature> = {
   hints: keys.hints,
   watches: node.watches,
   "cancelled deletions": node.cancelledDeletions,
+  "marks of imports": node.importMarks,
   "running deletions": node.runningDeletions,
   "deleted keys": keys.deletedKeys,
   "plain values": keys.plainValues,

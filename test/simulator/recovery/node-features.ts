@@ -1,6 +1,7 @@
 /** The columns of the recovery matrix whose state is in system tables alone. */
 import { messageOf } from "../../../src/base/errors.ts";
 import { LOST_STATE } from "../../../src/cluster/whole-buckets/deletion/deletion-table.ts";
+import { IMPORTS_ANSWER, IMPORTS_QUESTION } from "../../../src/cluster/local/node/import-marks.ts";
 import { LOSSES } from "../../../src/cluster/local/node/replica-state.ts";
 import { layoutHash } from "../../../src/ring/layout.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
@@ -92,6 +93,31 @@ export const cancelledDeletions: Feature = {
         const { keyCount, job } = deletion;
         demand(keyCount === spared, `${keyCount} of ${spared} keys outlive a cancelled deletion`);
         demand(job.state !== "done", "a cancelled deletion is done");
+      },
+    };
+  },
+};
+
+/** The victim still has the mark of an import, or does not claim to know all marks since then. */
+export const importMarks: Feature = {
+  tables: ["import/"],
+  steps(stage) {
+    const { cluster } = stage;
+    let importHlc = 0;
+    return {
+      since() {
+        stage.put(WITNESS, "exported/k", "v", ALL);
+        const body = cluster.request(WITNESS, "/v1/export/exported").text;
+        const init = { method: "POST", headers: { "Content-Type": "application/x-ndjson" }, body };
+        importHlc = stage.victim.local.tick();
+        expectStatus(cluster.request(VICTIM, "/v1/import/exported", init), 200, "the import");
+      },
+      check() {
+        const question = IMPORTS_QUESTION.encode({ bucket: "exported", untilHlc: 0 });
+        const { local, clients } = stage.victim;
+        const answer = cluster.world.runUntil(clients.topics.imports!(question, local.id, 1000));
+        const { untilHlc, forgottenHlc } = IMPORTS_ANSWER.decode(answer);
+        demand(Math.max(untilHlc, forgottenHlc) > importHlc, "the victim denies an import");
       },
     };
   },

@@ -125,7 +125,7 @@ export class ClientRequests implements Mechanism {
     this.automaticKind = new AutomaticKind(node, gate, bucketAdmin);
     this.redis = new RedisDatabases(node, this);
     const paged = new PagedDeletes({ shared, gate, bounded });
-    this.deletions = new PrefixDeletions(node, this, paged, exchange, layouts);
+    this.deletions = new PrefixDeletions(node, this, paged, exchange, this.backups.marks, layouts);
     this.topics = {
       ...sizes.topics,
       ...this.#kinds.topics,
@@ -135,6 +135,7 @@ export class ClientRequests implements Mechanism {
       changes: (body, _from, budgetMs) => feed.answerPeer(body, budgetMs),
       point: (body) => this.points.answer(body),
       losses: (body) => feed.losses.answer(body),
+      imports: (body) => this.backups.marks.answer(body),
       floors: (body) => this.backups.floors.answer(body),
     };
   }

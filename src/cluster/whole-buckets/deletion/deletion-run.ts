@@ -1,5 +1,6 @@
 /**
- * Runs one deletion by prefix, from its cursor on.
+ * Runs one pass of a deletion by prefix, from its cursor on: the first of a `running` job, or the late one of a
+ * `waiting` job.
  *
  *   list a page of keys -> for each key: read at a quorum, delete what was read -> save the cursor -> next page
  *
@@ -13,9 +14,11 @@
  * - Pages include deleted keys. A deletion that a crash has interrupted may have reached one replica only, and the
  *   read after the restart completes it by read repair.
  * - A job is `done` only if every page was complete, no key has failed, and no hint could hide a key.
- * - A job never outlasts a read-only period of its bucket, in which an operator may restore the keys.
+ * - A pass never outlasts a read-only period of its bucket, in which an operator may restore the keys.
+ * - The late pass deletes no key that was written, imported or restored after the job began (`late-pass.ts`).
  */
-import { concatBytes } from "../../../base/bytes.ts";
+import { assert } from "../../../base/assert.ts";
+import { EMPTY_BYTES, concatBytes } from "../../../base/bytes.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
 import { Semaphore } from "../../../base/concurrency/semaphore.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
@@ -44,9 +47,11 @@ import {
   PROBLEM_CHARACTERS_MAX,
 } from "./deletion-table.ts";
 import type { PagedDeletes } from "./paged-deletes.ts";
-import { expectHintsDelivered } from "./undelivered-hints.ts";
+import { LatePass } from "./late-pass.ts";
+import { type HintHolder, hintHolders } from "./undelivered-hints.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
+import type { ImportMarks } from "../../local/node/import-marks.ts";
 
 const SINGLE_KEYS_IN_FLIGHT_MAX = 32;
 const KEY_TIMEOUT_MS = 2000;
@@ -63,7 +68,10 @@ export interface RunParts {
   readonly table: DeletionTable;
   readonly pace: Pace;
   readonly exchange: BucketExchange;
+  readonly marks: ImportMarks;
 }
+
+const OLD_KEYS = "Keys that are older than the deletion have appeared since its first pass";
 
 /** The effect of each interruption on the job. `stop` leaves it to the next start of the node. */
 const ENDINGS = {
@@ -78,6 +86,18 @@ const ENDINGS = {
     state: "failed",
     problem: `The bucket may have been read-only while the node of this deletion was away; ${KEYS_MAY_REMAIN}`,
   },
+  "maybe-imported": {
+    state: "failed",
+    problem: `${OLD_KEYS}, and an import or a restore may have written them; ${KEYS_MAY_REMAIN}`,
+  },
+  "bucket-changed": {
+    state: "failed",
+    problem: `${OLD_KEYS}, in a bucket that is linked or whose properties have changed; ${KEYS_MAY_REMAIN}`,
+  },
+  "too-few-witnesses": {
+    state: "failed",
+    problem: `${OLD_KEYS}, and too few members remember whether they were imported; ${KEYS_MAY_REMAIN}`,
+  },
 } as const satisfies Record<string, Partial<PrefixDeletion>>;
 
 type Interruption = keyof typeof ENDINGS;
@@ -87,6 +107,8 @@ export class DeletionRun {
   readonly #job: { -readonly [Member in keyof PrefixDeletion]: PrefixDeletion[Member] };
   readonly #singles = new Semaphore(SINGLE_KEYS_IN_FLIGHT_MAX);
   readonly #isResumed: boolean;
+  /** `undefined` in the first pass. */
+  readonly #late: LatePass | undefined;
   /** The node was down, or has had a failure that a network partition could explain. */
   #wasAway: boolean;
   /** Settles when the bucket's properties have been fetched since the last failure. */
@@ -99,6 +121,11 @@ export class DeletionRun {
     this.#isResumed = this.#wasAway = isResumed;
     this.#parts = parts;
     this.#job = { ...job };
+    if (job.state !== "waiting") return;
+    assert(job.wait?.awaited.length === 0, "the late pass follows the last hint");
+    this.#late = new LatePass(parts, job, job.wait);
+    // It finds the kept keys of the first pass again.
+    if (job.cursor.length === 0) this.#job.keptCount = 0;
   }
 
   interrupt(how: Interruption): void {
@@ -120,8 +147,9 @@ export class DeletionRun {
     if (delayMs > 0) await this.#pause(delayMs);
     this.endIfReadOnly();
     if (this.#isResumed) await this.#untilServing();
-    await this.#waitForHints();
-    while (job.state === "running") {
+    if (this.#late === undefined) await this.#waitForHints();
+    const { state } = job;
+    while (job.state === state) {
       const keptBefore = job.keptCount;
       await this.#deletePage();
       if (this.#interruption !== undefined) Object.assign(job, ENDINGS[this.#interruption]);
@@ -162,8 +190,14 @@ export class DeletionRun {
       job.problem = this.#lastProblem.slice(0, PROBLEM_CHARACTERS_MAX);
     if (page.length > 0) job.cursor = concatBytes(page.at(-1)!, ZERO);
     if (unlisted.length > 0 || job.failedCount >= DELETION_FAILED_KEYS_MAX) job.state = "failed";
-    else if (page.length < deletionPageKeys)
-      job.state = job.failedCount > 0 || job.problem !== "" ? "failed" : "done";
+    else if (page.length < deletionPageKeys) this.#endPass();
+  }
+
+  #endPass(): void {
+    const job = this.#job;
+    if (job.failedCount > 0 || job.problem !== "") job.state = "failed";
+    else if (job.wait === undefined || job.wait.awaited.length === 0) job.state = "done";
+    else Object.assign(job, { state: "waiting", cursor: EMPTY_BYTES });
   }
 
   /** This is the order of the store, in which neighbours share their blocks and their replicas. */
@@ -178,19 +212,29 @@ export class DeletionRun {
     return [...groups.values()].flat();
   }
 
-  /** If hints may still be waiting, the job deletes the keys that it can list, and ends as `failed`. */
+  /**
+   * Hints may still be waiting afterwards. The job then deletes the keys that it can list, and waits for their holders
+   * or fails. A job that waits for a member that is down gains nothing from further checks.
+   */
   async #waitForHints(): Promise<void> {
     const { node } = this.#parts;
     const job = this.#job;
-    const check = (): Promise<void> =>
-      expectHintsDelivered(
-        node,
-        node.buckets.served(job.bucket),
-        job.prefix,
-        wallMsOfHlc(job.startHlc),
-      );
+    const { wait } = job;
+    let holders: readonly HintHolder[] = [];
+    const check = async (): Promise<void> => {
+      holders = [];
+      const bucket = node.buckets.served(job.bucket);
+      holders = await hintHolders(node, bucket, job.prefix, wallMsOfHlc(job.startHlc));
+      if (wait !== undefined && holders.some(({ id }) => !node.view.isUp(id))) return;
+      if (holders.length > 0) throw new HutchError("unavailable", holders[0]!.problem);
+    };
     const left = await this.#withRetries([job.cursor], check, DELETION_HINT_CHECKS_MAX);
-    if (left.length > 0 && this.#interruption === undefined)
+    if (wait !== undefined && holders.length > 0) {
+      const added = holders
+        .filter(({ id }) => !wait.awaited.some((known) => known.id === id))
+        .map(({ id }) => ({ id, name: node.view.nameOf(id) }));
+      job.wait = { ...wait, awaited: [...wait.awaited, ...added] };
+    } else if (left.length > 0 && this.#interruption === undefined)
       job.problem = this.#lastProblem.slice(0, PROBLEM_CHARACTERS_MAX);
   }
 
@@ -245,6 +289,7 @@ export class DeletionRun {
     if (this.#interruption !== undefined) return;
     if (held !== undefined && !isLive(held, node.nowMs())) return;
     const isOld = held !== undefined && newestTick(held) <= job.startHlc;
+    if (isOld && !(await this.#mayDelete())) return;
     if (isOld && (await paged.delete(job.bucket, key, held))) job.deletedCount++;
     else await this.#singles.run(() => this.#deleteSingle(key));
   }
@@ -267,12 +312,20 @@ export class DeletionRun {
       job.keptCount++;
       return;
     }
+    if (!(await this.#mayDelete())) return;
     const deletion = emptyWrite("delete", consistency, KEY_TIMEOUT_MS);
     deletion.context = found.context;
     deletion.condition = { kind: "if-match", etags: [found.etag] };
     deletion.isContextUnused = true;
     await requests.keys.write(job.bucket, key, deletion);
     job.deletedCount++;
+  }
+
+  /** Follows the read of an old key, and ends a late pass in doubt. */
+  async #mayDelete(): Promise<boolean> {
+    const doubt = await this.#late?.doubt();
+    if (doubt !== undefined) this.interrupt(doubt);
+    return this.#interruption === undefined;
   }
 
   /**

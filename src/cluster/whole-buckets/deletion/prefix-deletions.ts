@@ -1,17 +1,31 @@
 /**
  * The deletions by prefix of this node: it accepts them, resumes them after a restart, and cancels them. A job belongs
  * to the node that has accepted it, and waits while that node is down. `deletion-run.ts` does the work.
+ *
+ *   running  the first pass, which notes the members that may hold hints for its keys (`undelivered-hints.ts`)
+ *   waiting  until each has been seen serving without a hint from before the job, or is removed; then the late pass
+ *
+ * Invariant (waiting deletion): a job is `done` only after a pass that began when no such member was left. They need
+ * not be up at the same time, because a member gets no older hint afterwards. One that serves has also fetched the
+ * hints that others held for it.
  */
 import { EMPTY_BYTES, hex } from "../../../base/bytes.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
+import { Semaphore } from "../../../base/concurrency/semaphore.ts";
+import { wallMsOfHlc } from "../../../causality/hlc.ts";
+import type { Timer } from "../../../ports/clock.ts";
+import { unattended } from "../../../ports/logger.ts";
 import { FIRST_PAGE } from "../../../quorum/operation.ts";
 import {
   DELETIONS_RUNNING_MAX,
+  DELETIONS_WAITING_MAX,
   DELETION_COUNTED_KEYS_MAX,
   DELETION_SAMPLE_KEYS,
   type DeletionPreview,
+  type DeletionWait,
   type PrefixDeletion,
   type PrefixDeletionApi,
+  hasEnded,
 } from "../../../administration/prefix-deletion.ts";
 import { commonTimestamp } from "../../local/clocks/common-timestamp.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
@@ -24,6 +38,8 @@ import { DELETIONS, DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-tab
 import type { KeyOperations } from "./key-operations.ts";
 import type { PagedDeletes } from "./paged-deletes.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
+import type { ImportMarks } from "../../local/node/import-marks.ts";
+import { heldHints, olderHints } from "./undelivered-hints.ts";
 
 /** A page ends early after a long run of dead keys. After this many, the count of a preview is a lower bound. */
 const PREVIEW_PAGES_MAX = 5;
@@ -33,6 +49,8 @@ const ID_BYTES = 8;
 const BURST_MS = 1;
 /** A job whose state the disk has refused goes on after this time, as often as that happens. */
 const UNSAVED_PAUSE_MS = 5000;
+/** All waiting jobs share one question to each awaited member that serves. */
+const LOOK_EVERY_MS = 2000;
 
 export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   readonly #parts: RunParts;
@@ -40,6 +58,10 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   readonly #runs = new Map<string, { readonly run: DeletionRun; readonly ended: Promise<void> }>();
   /** Jobs that are accepted and not yet durable. */
   #beginningCount = 0;
+  /** Orders the changes of jobs that have no run. */
+  readonly #changes = new Semaphore(1);
+  /** Set while a look at the waiting jobs is due or in progress. */
+  #lookTimer: Timer | undefined;
   #isStopped = false;
 
   constructor(
@@ -47,11 +69,12 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     requests: KeyOperations,
     paged: PagedDeletes,
     exchange: BucketExchange,
+    marks: ImportMarks,
     layouts?: LayoutManager,
   ) {
     this.#layouts = layouts;
     const table = new DeletionTable(node);
-    this.#parts = { node, requests, paged, exchange, table, pace: new Pace(BURST_MS) };
+    this.#parts = { node, requests, paged, exchange, marks, table, pace: new Pace(BURST_MS) };
     node.data.state.afterRestore(DELETIONS, () => this.#failRunning());
     node.events.bucketsChanged.on(() => {
       for (const { run } of this.#runs.values()) run.endIfReadOnly();
@@ -63,19 +86,25 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     const runs = [...this.#runs.values()];
     for (const { run } of runs) run.interrupt("lost-state");
     table.failRunning();
-    await Promise.all(runs.map(({ ended }) => ended));
-    await table.rewrite();
+    await this.#changes.run(async () => {
+      await Promise.all(runs.map(({ ended }) => ended));
+      // A save that was in flight may have left a job waiting.
+      table.failRunning();
+      await table.rewrite();
+    });
   }
 
   start(): void {
     for (const job of this.all()) if (job.state === "running") this.#launch(job, true);
+    this.#lookLater();
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     const runs = [...this.#runs.values()];
     for (const { run } of runs) run.interrupt("stop");
-    await Promise.all(runs.map(({ ended }) => ended));
+    this.#lookTimer?.cancel();
+    await this.#changes.run(() => Promise.all(runs.map(({ ended }) => ended)));
   }
 
   all(): readonly PrefixDeletion[] {
@@ -107,7 +136,8 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   async begin(bucket: string, prefix: Uint8Array): Promise<PrefixDeletion> {
     const { node, requests, table } = this.#parts;
     const plan = this.#planFor(bucket, prefix);
-    if (this.#runs.size + this.#beginningCount >= DELETIONS_RUNNING_MAX) throw tooMany();
+    if (this.#inState("running").length + this.#beginningCount >= DELETIONS_RUNNING_MAX)
+      throw tooMany();
     const state = plan === "flush" ? "done" : "running";
     node.time.trusted.expectNotOutvoted();
     let job: PrefixDeletion;
@@ -116,8 +146,9 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
       if (plan === "flush") await requests.buckets.flushCache(bucket);
       // A member that this node does not know would date its later writes before the timestamp.
       else await this.#layouts?.refresh();
+      const wait = plan === "flush" ? undefined : this.#newWait();
       const startHlc = plan === "flush" ? node.tick() : await commonTimestamp(node);
-      job = { ...this.#newJob(bucket, prefix), startHlc, state };
+      job = { ...this.#newJob(bucket, prefix), startHlc, state, wait };
       await table.save(job);
     } finally {
       this.#beginningCount--;
@@ -128,11 +159,16 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   }
 
   async cancel(id: string): Promise<PrefixDeletion> {
-    const running = this.#runs.get(id);
-    running?.run.interrupt("cancel");
-    await running?.ended;
-    const job = this.#parts.table.get(id);
-    if (job !== undefined && job.state !== "running") return job;
+    const { table } = this.#parts;
+    await this.#changes.run(async () => {
+      const running = this.#runs.get(id);
+      running?.run.interrupt("cancel");
+      await running?.ended;
+      const left = table.get(id);
+      if (left?.state === "waiting") await table.save({ ...left, state: "cancelled" });
+    });
+    const job = table.get(id);
+    if (job !== undefined && hasEnded(job)) return job;
     throw new HutchError(
       "unavailable",
       `Cannot cancel the deletion "${id}": its node could not record that; retry the request`,
@@ -152,7 +188,7 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     );
   }
 
-  #newJob(bucket: string, prefix: Uint8Array): Omit<PrefixDeletion, "state" | "startHlc"> {
+  #newJob(bucket: string, prefix: Uint8Array): Omit<PrefixDeletion, "state" | "startHlc" | "wait"> {
     const { node } = this.#parts;
     return {
       id: `${hex(node.ports.random.bytes(ID_BYTES))}.${node.config.self.name}`,
@@ -165,6 +201,65 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
       failedSample: [],
       problem: "",
     };
+  }
+
+  /** A node of the previous release would not mark its imports. */
+  #newWait(): DeletionWait | undefined {
+    const { view, upgrade } = this.#parts.node;
+    const openCount = this.all().filter((job) => !hasEnded(job)).length + this.#beginningCount;
+    if (!upgrade.isFinished || openCount > DELETIONS_WAITING_MAX) return undefined;
+    const members = [...view.planned.keys()];
+    return { members, removedCount: view.state.removed.size, awaited: [] };
+  }
+
+  #inState(state: PrefixDeletion["state"]): readonly PrefixDeletion[] {
+    return this.all().filter((job) => job.state === state);
+  }
+
+  #lookLater(): void {
+    const { clock, logger } = this.#parts.node;
+    if (this.#lookTimer !== undefined || this.#isStopped) return;
+    if (this.#inState("waiting").length === 0) return;
+    this.#lookTimer = clock.after(LOOK_EVERY_MS, async () => {
+      await unattended(logger, "prefix_deletion_unsaved", () => this.#look());
+      this.#lookTimer = undefined;
+      this.#lookLater();
+    });
+  }
+
+  /** The late passes run one after the other, and do not count among the running jobs. */
+  async #look(): Promise<void> {
+    const { node } = this.#parts;
+    // Only then would it know that its disk went back.
+    if (node.data.state.phase !== "serving") return;
+    const jobs = this.#inState("waiting");
+    const awaited = new Set(jobs.flatMap(({ wait }) => wait?.awaited.map(({ id }) => id) ?? []));
+    const serving = [...awaited].filter((member) => node.view.isServing(member));
+    const heard = await heldHints(node, serving);
+    for (const { id, startHlc } of jobs) {
+      const mayHoldHints = (member: string): boolean => {
+        const hints = heard.get(member);
+        if (!node.view.planned.has(member)) return false;
+        return hints === undefined || olderHints(hints, wallMsOfHlc(startHlc)).length > 0;
+      };
+      await this.#changes.run(() => this.#advance(id, mayHoldHints));
+      await this.#runs.get(id)?.ended;
+    }
+  }
+
+  async #advance(id: string, mayHoldHints: (member: string) => boolean): Promise<void> {
+    const { table } = this.#parts;
+    const idleJob = (): PrefixDeletion | undefined => {
+      const job = table.get(id);
+      return job?.state !== "waiting" || this.#isStopped || this.#runs.has(id) ? undefined : job;
+    };
+    const job = idleJob();
+    if (job?.wait === undefined) return;
+    const awaited = job.wait.awaited.filter((member) => mayHoldHints(member.id));
+    if (awaited.length < job.wait.awaited.length)
+      await table.save({ ...job, wait: { ...job.wait, awaited } });
+    const ready = awaited.length === 0 ? idleJob() : undefined;
+    if (ready !== undefined) this.#launch(ready, false);
   }
 
   #launch(job: PrefixDeletion, isResumed: boolean, delayMs = 0): void {
@@ -183,6 +278,7 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
       const { bucket, state, deletedCount, keptCount, failedCount } = table.get(id)!;
       const fields = { id, bucket, state, deletedCount, keptCount, failedCount };
       if (state === "failed") node.logger.warn("prefix_deletion_failed", fields);
+      else if (state === "waiting") node.logger.info("prefix_deletion_waits", fields);
       else if (state !== "running") node.logger.info("prefix_deletion_ended", fields);
     } catch (thrown) {
       node.logger.error("prefix_deletion_unsaved", { id, reason: messageOf(thrown) });
@@ -191,6 +287,7 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     }
     const job = table.get(id);
     if (job?.state === "running" && !this.#isStopped) this.#launch(job, true, UNSAVED_PAUSE_MS);
+    this.#lookLater();
   }
 }
 

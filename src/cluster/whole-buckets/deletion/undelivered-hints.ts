@@ -5,7 +5,6 @@
  * hints if it can be a fallback node of the keys, as every member can that is not their replica.
  */
 import { prefixSuccessor } from "../../../base/bytes.ts";
-import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { isWithinGroup } from "../../../ring/partition.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
@@ -15,45 +14,67 @@ import type { StatusReply } from "../../peers/peer-messages.ts";
 import { isExpected } from "../../peers/topics.ts";
 
 type NodeParts = NodeWith<"id" | "buckets" | "cluster" | "data" | "view">;
+type HeldHints = StatusReply["hints"];
 
 const QUESTIONS_IN_FLIGHT_MAX = 64;
 const STATUS_TIMEOUT_MS = 1000;
 
+/** A member that may hold hints which hide a key. */
+export interface HintHolder {
+  readonly id: NodeId;
+  /** The reason, and the remedy for a job that cannot wait. */
+  readonly problem: string;
+}
+
 /**
- * Throws `unavailable` while a hint that was stored up to `wallMs`, of any bucket, waits for a serving node, or while a
- * fallback node of the keys under `prefix` does not respond.
+ * The members with a hint, of any bucket, that was stored up to `wallMs` and waits for a serving node, and the fallback
+ * nodes of the keys under `prefix` that do not respond. These come first.
  */
-export async function expectHintsDelivered(
+export async function hintHolders(
   node: NodeParts,
   bucket: Bucket,
   prefix: Uint8Array,
   wallMs: number,
-): Promise<void> {
+): Promise<readonly HintHolder[]> {
   const { view } = node;
   const members = [view.self, ...view.others];
   const hasFallbackNodes = members.length > view.effectiveN(view.copiesOf(bucket));
-  if (!bucket.kind.mergesVersions || !hasFallbackNodes) return;
-  let target: NodeId | undefined;
-  let silent: NodeId | undefined;
+  if (!bucket.kind.mergesVersions || !hasFallbackNodes) return [];
+  const heard = await heldHints(node, members);
+  const holders = members
+    .filter((id) => !heard.has(id) && isFallbackNode(node, id, bucket, prefix))
+    .map((id) => ({
+      id,
+      problem:
+        `Cannot be sure to list all keys: node "${view.nameOf(id)}" does not respond, and may hold hints for ` +
+        "them; start a new deletion when it is back or removed",
+    }));
+  for (const [id, hints] of heard) {
+    const held = olderHints(hints, wallMs).find(({ target }) => node.view.isServing(target));
+    if (held === undefined) continue;
+    const problem =
+      `Cannot be sure to list all keys: hints for node "${view.nameOf(held.target)}" are not delivered yet; ` +
+      "start a new deletion when `hutch hints` shows none";
+    holders.push({ id, problem });
+  }
+  return holders;
+}
+
+/** The hints of those members that respond. */
+export async function heldHints(
+  node: NodeParts,
+  members: readonly NodeId[],
+): Promise<ReadonlyMap<NodeId, HeldHints>> {
+  const heard = new Map<NodeId, HeldHints>();
   await forEachConcurrently(QUESTIONS_IN_FLIGHT_MAX, members, async (holder) => {
     const hints = await hintsAt(node, holder);
-    if (hints === undefined && isFallbackNode(node, holder, bucket, prefix)) silent ??= holder;
-    for (const held of hints ?? [])
-      if (held.count > 0 && held.oldestMs <= wallMs && node.view.isServing(held.target))
-        target ??= held.target;
+    if (hints !== undefined) heard.set(holder, hints);
   });
-  if (silent !== undefined)
-    throw new HutchError(
-      "unavailable",
-      `Cannot be sure to list all keys: node "${view.nameOf(silent)}" does not respond, and may hold hints for ` +
-        "them; start a new deletion when it is back or removed",
-    );
-  if (target === undefined) return;
-  throw new HutchError(
-    "unavailable",
-    `Cannot be sure to list all keys: hints for node "${view.nameOf(target)}" are not delivered yet; ` +
-      "start a new deletion when `hutch hints` shows none",
-  );
+  return heard;
+}
+
+export function olderHints(hints: HeldHints, wallMs: number): HeldHints {
+  return hints.filter(({ count, oldestMs }) => count > 0 && oldestMs <= wallMs);
 }
 
 /** A removed member never delivers its hints. */
@@ -75,7 +96,7 @@ function isFallbackNode(
 }
 
 /** `undefined` if the holder does not respond. */
-async function hintsAt(node: NodeParts, holder: NodeId): Promise<StatusReply["hints"] | undefined> {
+async function hintsAt(node: NodeParts, holder: NodeId): Promise<HeldHints | undefined> {
   if (holder === node.id) return (await node.data.status()).hints;
   if (!node.view.isUp(holder)) return undefined;
   try {

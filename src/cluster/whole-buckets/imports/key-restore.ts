@@ -49,6 +49,7 @@ import type { Bucket, KeyPlace } from "../../local/buckets/bucket-properties.ts"
 import type { Quota } from "../sizes/quota.ts";
 import type { BucketAdmin } from "../bucket-changes/bucket-admin.ts";
 import type { FloorExchange } from "../../local/node/floor-exchange.ts";
+import { ImportMarks } from "../../local/node/import-marks.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { NativeActors } from "../../local/node/native-actors.ts";
 import type { ChunkWrites } from "../../keys/large/chunk-writes.ts";
@@ -78,6 +79,7 @@ export interface RestoreParts {
 
 export class KeyRestore {
   readonly floors: FloorExchange;
+  readonly marks: ImportMarks;
   readonly #parts: RestoreParts;
   readonly #node: LocalNode;
   readonly #actors: NativeActors;
@@ -88,6 +90,7 @@ export class KeyRestore {
     this.#node = parts.shared.node;
     this.#actors = new NativeActors(this.#node);
     this.floors = parts.shared.floors;
+    this.marks = new ImportMarks(this.#node);
   }
 
   /** One key for a backup, with the large values whose bytes follow it; `undefined` for an absent key. */
@@ -225,8 +228,14 @@ export class KeyRestore {
     return mayHaveDeleted(floors, maxHlc(record)) ? undefined : merge(held, record);
   }
 
+  /** Precedes every key that may keep an old timestamp, even an unchanged one. */
+  async #begin(bucket: string): Promise<void> {
+    await this.#withBaseline(bucket);
+    await this.marks.announce(bucket);
+  }
+
   /** Sets the baseline of a bucket that was never used, before the first key is written. */
-  #begin(bucket: string): Promise<void> {
+  #withBaseline(bucket: string): Promise<void> {
     const known = this.#begun.get(bucket);
     if (known !== undefined) return known;
     if (this.#begun.size >= BEGUN_BUCKETS_MAX) this.#begun.clear();

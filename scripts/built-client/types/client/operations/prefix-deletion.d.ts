@@ -15,7 +15,10 @@ export interface DeletionPreview {
 }
 export interface DeletionStatus {
 	readonly id: string;
-	readonly state: "running" | "done" | "failed" | "cancelled";
+	/** A `waiting` job has deleted the keys that it could list, and passes again by itself. */
+	readonly state: "running" | "waiting" | "done" | "failed" | "cancelled";
+	/** The members that a waiting job has to hear from, because they may hold hints for its keys. */
+	readonly waitingFor?: readonly string[];
 	readonly deleted: number;
 	/** Keys that were written after the start. */
 	readonly kept: number;
@@ -36,15 +39,15 @@ export declare class PrefixDeletion {
 	/** Resolves when the job deletes no more. Deleted keys stay deleted. */
 	cancel(options?: CallOptions): Promise<DeletionStatus>;
 	/**
-	* Waits for the end of the job. The job goes on if `signal` aborts or a request fails, and this
+	* Waits for the job's first pass. The job goes on if `signal` aborts or a request fails, and this
 	* method may then be called again.
 	*
-	* @throws HutchError `unavailable` if the job has failed or was cancelled
+	* @throws HutchError `unavailable` if the job has failed, was cancelled, or is `waiting`
 	*/
 	done(options?: CallOptions): Promise<DeletionStatus>;
 }
 export declare function deleteByPrefix(calls: Calls, bucket: string, prefix: string, options: DeletePrefixOptions & {
 	readonly dryRun?: boolean | undefined;
 }): Promise<PrefixDeletion | DeletionPreview>;
-/** The error for a job that has ended without deleting all its keys. */
+/** The error for a job that may have left keys. */
 export declare function unfinished(status: DeletionStatus): HutchError;
