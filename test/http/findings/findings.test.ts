@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { describe, expect, test } from "bun:test";
 import { HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { AFTER_UPGRADE, unchosenFinding } from "../../../src/administration/unchosen-kind.ts";
+import { unchosenFinding } from "../../../src/administration/unchosen-kind.ts";
 import { doctorLines } from "../../../src/cli/admin/finding-lines.ts";
 import * as survey from "../../../src/cluster/interface/admin/node-survey.ts";
 import { findingsOf } from "../../../src/http/findings/findings.ts";
@@ -173,7 +173,7 @@ describe("rules", () => {
       ...quotaFindings(uses),
       ...largeGroupFindings(groups),
       ...listingFindings(checked),
-      unchosenFinding(["app", "app.db1"], AFTER_UPGRADE),
+      unchosenFinding(["app", "app.db1"], ""),
     ]);
     expect(report.findings.map(({ code }) => code).sort()).toEqual(
       FINDING_CODES.filter((code) => code !== "backup-stale").sort(),
