@@ -52,12 +52,9 @@ export function refusedKindFindings(nodes: readonly CheckedNode[]): Finding[] {
       code: "kind-change-refused",
       severity: "warning",
       remedy:
-        "Start the members that are down, or run `hutch remove` for those that are lost for good, and repeat the " +
-        "request. Create strong buckets, caches and Redis databases in advance, while all members are up.",
+        "It needs all members. Start or remove those that are down, and create such buckets in advance.",
     },
-    () =>
-      `A change of the kind of bucket ${listed(buckets)}, or its first Redis write, was refused, ` +
-      "because that needs all members.",
+    () => `A change of kind or a first Redis write was refused for bucket ${listed(buckets)}.`,
   );
 }
 

@@ -86,7 +86,7 @@ test("doctor reports the changes of kind that were refused, while a member is do
   expect(setBucket(cluster, "pages", CACHE).status).toBe(503);
   expect(redis(cluster, 0, "db", "SET", "k", "v").status).toBe(503);
   cluster.world.run(5000);
-  expect(reported()).toEqual([expect.stringContaining("bucket locks, pages and db,")]);
+  expect(reported()).toEqual([expect.stringContaining("bucket locks, pages and db.")]);
   cluster.restart(3);
   cluster.quiesce();
   cluster.world.run(5000);
