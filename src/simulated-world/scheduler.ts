@@ -16,7 +16,6 @@
  */
 import { drainMicrotasks } from "bun:jsc";
 import { assert } from "../base/assert.ts";
-import { bisect } from "../base/collections/bisect.ts";
 import { attempt } from "../base/errors.ts";
 import { Prng } from "../base/prng.ts";
 import type { Timer } from "../ports/clock.ts";
@@ -81,21 +80,22 @@ export class SimScheduler {
 
   /** Runs `run` at `timeUs`, if `owner` still lives then. */
   at(timeUs: number, owner: SimProcess, label: string, run: () => void): Timer {
+    // A cancelled event stays in the queue until it is due, and must not keep what `run` refers to.
+    let pending: (() => void) | undefined = run;
     assert(Number.isSafeInteger(timeUs) && timeUs >= this.time, "events lie in the future");
     assert(this.events.length < EVENTS_WAITING_MAX, "the waiting events stay within bounds");
     const sequence = this.sequence++;
-    let isCancelled = false;
     const guarded = (): void => {
-      if (isCancelled || !owner.isAlive) return;
+      if (pending === undefined || !owner.isAlive) return;
       if (owner.pausedUntilUs > this.time) return this.defer(owner.pausedUntilUs, guarded);
       if (owner.eventCostUs > 0) owner.pausedUntilUs = this.time + owner.eventCostUs;
       this.trace.add(`${timeUs} ${sequence} ${owner.name} ${label}`);
-      run();
+      pending();
     };
     this.events.push({ timeUs, tieBreak: this.tieBreaks.u32(), sequence, run: guarded });
     return {
       cancel: () => {
-        isCancelled = true;
+        pending = undefined;
       },
     };
   }
@@ -190,8 +190,7 @@ interface SimEvent {
 }
 
 /**
- * The pending events, ordered by time, tie break and sequence. The next event is last in the list, where insertion is
- * cheapest.
+ * The pending events, in a binary heap by time, tie break and sequence.
  *
  * The tie break is a draw of the seed, so that events of one instant are met in different orders under different seeds;
  * the sequence makes the order total.
@@ -204,17 +203,32 @@ export class EventQueue {
   }
 
   peek(): SimEvent | undefined {
-    return this.events.at(-1);
+    return this.events[0];
   }
 
   push(event: SimEvent): void {
     const { events } = this;
-    const place = bisect(events.length, (at) => isBefore(event, events[at]!));
-    events.splice(place, 0, event);
+    let at = events.length;
+    while (at > 0 && isBefore(event, events[(at - 1) >> 1]!)) {
+      events[at] = events[(at - 1) >> 1]!;
+      at = (at - 1) >> 1;
+    }
+    events[at] = event;
   }
 
   pop(): SimEvent | undefined {
-    return this.events.pop();
+    const { events } = this;
+    const [first, last] = [events[0], events.pop()];
+    if (last === undefined || last === first) return first;
+    let at = 0;
+    for (let child = 1; child < events.length; child = 2 * at + 1) {
+      if (child + 1 < events.length && isBefore(events[child + 1]!, events[child]!)) child++;
+      if (!isBefore(events[child]!, last)) break;
+      events[at] = events[child]!;
+      at = child;
+    }
+    events[at] = last;
+    return first;
   }
 }
 
