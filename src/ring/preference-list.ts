@@ -38,11 +38,14 @@ export function firstPreferred(layout: Layout, partition: number, count: number)
   return nodes;
 }
 
-/** The position of `node` in the list, or -1 if no replication factor makes it a replica. */
+/**
+ * The position of `node` in the list, or -1 if no replication factor makes it a replica. Nothing is cached, because a
+ * node asks this once for every partition of a layout.
+ */
 export function replicaRank(layout: Layout, partition: number, node: string): number {
-  return listsOf(layout)
-    .prefix(partition, COPIES_MAX)
-    .lastIndexOf(node, COPIES_MAX - 1);
+  assert(partition >= 0 && partition < layout.q, "a partition is below q");
+  const length = Math.min(layout.members.length, COPIES_MAX);
+  return listsOf(layout).compute(partition, length).indexOf(node);
 }
 
 /** The whole list. Its cost grows with the cluster, so it is meant for reports and not for requests or loops. */
@@ -88,7 +91,7 @@ class PreferenceLists {
     return (this.prefixes[partition] = this.compute(partition, length));
   }
 
-  private compute(partition: number, length: number): string[] {
+  compute(partition: number, length: number): string[] {
     const { cover, layout, ring } = this;
     ring.restart(partition);
     cover.clear();

@@ -10,7 +10,8 @@
 import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { BATCH_HEAD_BYTES } from "./peer-protocol.ts";
 
-const BUFFER_BYTES_START = 1024;
+/** A node has four queues for each member, and most of them carry little or nothing. */
+const BUFFER_BYTES_START = 0;
 /** A longer buffer is released when its frames have been sent. */
 const BUFFER_BYTES_KEPT = 256 * 1024;
 

@@ -16,7 +16,7 @@ const HALF_LIFE_MS = 10_000;
 
 export class PeerLatency {
   /** A ring: sample `i` is overwritten by sample `i + SAMPLES_MAX`. */
-  private readonly samples = new Float64Array(SAMPLES_MAX);
+  private readonly samples: number[] = [];
   private sampleCount = 0;
   private mean = 0;
   private lastSampleMs = 0;
@@ -41,7 +41,7 @@ export class PeerLatency {
   p95Ms(nowMs: number): number | undefined {
     if (nowMs < this.p95DueMs || this.sampleCount < SAMPLES_MIN) return this.p95;
     this.p95DueMs = nowMs + RECOMPUTE_EVERY_MS;
-    const sorted = this.samples.slice(0, Math.min(this.sampleCount, SAMPLES_MAX)).sort();
+    const sorted = new Float64Array(this.samples).sort();
     this.p95 = sorted[Math.ceil(sorted.length * 0.95) - 1]!;
     return this.p95;
   }

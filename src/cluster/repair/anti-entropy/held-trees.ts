@@ -1,6 +1,7 @@
 /** The trees of which this node is a replica in any active layout, and the peers that share them. */
 import type { NodeId } from "../../../gossip/member.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
+import { ownersIn } from "../../local/view/ownerships.ts";
 import type { TreeId } from "./exchange-codec.ts";
 
 type NodeParts = NodeWith<"id" | "cluster" | "view">;
@@ -11,8 +12,11 @@ export function holdsTree(node: NodeParts, { partition, n }: TreeId, bucket?: st
   return isHolder && node.cluster.leftOver.mayStore(partition, bucket);
 }
 
+/** It avoids `view.holders`, which would keep the replicas of every partition that a handover asks about. */
 export function holdsPartition({ view, id, cluster }: NodeParts, partition: number): boolean {
-  return cluster.copies.all().some((n) => view.holders(partition, n).includes(id));
+  return cluster.copies
+    .all()
+    .some((n) => view.layouts.some((layout) => ownersIn(layout, partition, n).includes(id)));
 }
 
 /** In ascending order. */
