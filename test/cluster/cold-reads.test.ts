@@ -1,4 +1,5 @@
 import { expect, spyOn, test } from "bun:test";
+import { STEADY_AFTER_MS } from "../../src/cluster/local/node/steadiness.ts";
 import { utf8Text } from "../../src/base/bytes.ts";
 import { LIVES } from "../../src/cluster/membership/member-lives.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
@@ -43,7 +44,8 @@ test.each([
     const flush = () => cluster.node(index).inside.store.flush();
     cluster.world.runUntil(cluster.machines[index]!.clock.sleep(0).then(flush));
   }
-  cluster.world.run(200);
+  // A coordinator that has just started would read a quorum first.
+  cluster.world.run(STEADY_AFTER_MS + 1000);
   using lookups = spyOn(Table.prototype, "get");
   expect(send(method).status).toBeLessThan(300);
   const ofKey = lookups.mock.calls.filter(([key]) => utf8Text(key.subarray(-6)) === "wanted");

@@ -9,6 +9,8 @@
  *   - an import is merged by the owners, minted by nobody, and acknowledged by a quorum
  */
 import { expect, spyOn, test } from "bun:test";
+import { recordToJson } from "../../../../src/causality/record-json.ts";
+import { STEADY_AFTER_MS } from "../../../../src/cluster/local/node/steadiness.ts";
 import { utf8, utf8Text } from "../../../../src/base/bytes.ts";
 import { HutchError } from "../../../../src/base/errors.ts";
 import { hintKey } from "../../../../src/cluster/local/hints/hint-format.ts";
@@ -25,6 +27,13 @@ let cluster: ScriptedCluster;
 function start(count: number, flags = {}) {
   cluster = new ScriptedCluster(count, { flags });
   return cluster.walk("k");
+}
+
+/** A blind put at the first replica then reads no quorum first. */
+function startSteady(count: number) {
+  const nodes = start(count);
+  cluster.pass(STEADY_AFTER_MS + 1000);
+  return nodes;
 }
 
 function refuseBatches({ store }: ScriptedNode): void {
@@ -182,7 +191,7 @@ test("too few acknowledgements are 504, with everybody who was asked and what ca
 });
 
 test("when the last hope has failed nobody waits for the deadline", () => {
-  const [a, b, c] = start(3);
+  const [a, b, c] = startSteady(3);
   for (const node of [b, c]) node.fault = "cut";
   const startMs = cluster.nowMs;
   const error = errorOf(() => a.put("k", "v"));
@@ -195,7 +204,7 @@ test("when the last hope has failed nobody waits for the deadline", () => {
 });
 
 test("one replica is waited for its share of the time, and asked again while its answer is needed", () => {
-  const [a, b, c] = start(3);
+  const [a, b, c] = startSteady(3);
   for (const node of [b, c]) node.fault = "lost";
   const startMs = cluster.nowMs;
   expect(codeOf(() => a.put("k", "v"))).toBe("write-indeterminate");
@@ -304,7 +313,7 @@ test("import: any node sends the state to the replicas, idempotently and without
     cluster.run(node.clients.keys.importMerge("copy", entry));
   cluster.pass(50);
   for (const node of cluster.walk("k", "copy").slice(0, 3))
-    expect(node.recordOf("k", "copy")).toEqual(a.recordOf("k"));
+    expect(recordToJson(node.recordOf("k", "copy"))).toEqual(recordToJson(a.recordOf("k")));
   expect(stranger.stored("k", "copy")).toEqual([]);
   expect(cluster.minted).toBe(1);
 });
