@@ -1,5 +1,6 @@
 /** What only real sockets do: strangers, garbage, peers that are stopped or killed. */
 import { afterAll, describe, expect, test } from "bun:test";
+import { SourceAddresses } from "../../src/bun/transport/source-addresses.ts";
 import * as http2 from "node:http2";
 import * as net from "node:net";
 import { MESSAGE_BYTES_MAX } from "../../src/ports/transport.ts";
@@ -89,6 +90,13 @@ describe("BunTransport and strangers", () => {
       expect(froms).toEqual(["127.0.0.7", "127.0.0.1", "127.0.0.1"]);
     },
   );
+
+  test("a source address is bound only where the kernel would choose another", async () => {
+    const { port } = (await peers.bind()).transport;
+    const toBind = (own: string) => new SourceAddresses(own).toBind({ host: "127.0.0.1", port });
+    const bound = await Promise.all(["127.0.0.1", "127.0.0.7", "0.0.0.0", "::1"].map(toBind));
+    expect(bound).toEqual([undefined, "127.0.0.7", undefined, undefined]);
+  });
 
   test("a link over IPv6 is a link", async () => {
     const [server, client] = [await peers.bind("::1"), await peers.bind("::1")];

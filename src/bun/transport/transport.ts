@@ -22,6 +22,7 @@ import { formatPeerAddress, PeerAddresses } from "./peer-address.ts";
 import type { Resolve } from "./peer-names.ts";
 import { listenError } from "../socket/listen-error.ts";
 import { checkPeerTls, expiriesOf, type PeerExpiries, type PeerTls } from "./peer-tls.ts";
+import { SourceAddresses } from "./source-addresses.ts";
 import { LinkConnection } from "./transport-client.ts";
 import { type Accept, type LinkServer, PlainLinkServer } from "./transport-server.ts";
 import { TlsLinkServer } from "./transport-server-tls.ts";
@@ -103,14 +104,14 @@ export class BunTransport implements Transport {
   private tls: PeerTls | undefined;
   /** Those of the current certificate; `undefined` without TLS. */
   expiries: PeerExpiries | undefined;
-  private readonly hostname: string;
+  private readonly sources: SourceAddresses;
   /** Datagrams share them, so a first link finds a node with which this one has only gossiped. */
   readonly addresses: PeerAddresses;
   private readonly connections = new Set<LinkConnection>();
   private isClosed = false;
 
   private constructor(options: PeerPortsOptions, server: LinkServer) {
-    this.hostname = options.hostname;
+    this.sources = new SourceAddresses(options.hostname);
     this.tls = options.tls;
     this.expiries = options.tls && expiriesOf(options.tls);
     this.addresses = new PeerAddresses(options.resolve);
@@ -172,8 +173,8 @@ export class BunTransport implements Transport {
   ): Promise<Uint8Array> {
     assert(hello.length <= HELLO_BYTES_MAX, "a hello is short");
     const target = (await this.addresses.find(to, timeoutMs))[0]!; // there is one, or it has rejected
+    const localAddress = await this.sources.toBind(target);
     if (this.isClosed) throw new Error(`Cannot connect to "${to}": the transport is closed`);
-    const localAddress = this.sourceTowards(target.host);
     const dial = { target, localAddress, hello, timeoutMs, open, tls: this.tls };
     const connection = new LinkConnection(dial, () => this.connections.delete(connection));
     this.connections.add(connection);
@@ -193,12 +194,5 @@ export class BunTransport implements Transport {
     this.isClosed = true;
     for (const connection of this.connections) connection.end("closed");
     await this.server.close();
-  }
-
-  /** Connections come from the address that others know us by, unless we listen on all. */
-  private sourceTowards(host: string): string | undefined {
-    const { hostname } = this;
-    if (isEverywhere(hostname)) return undefined;
-    return hostname.includes(":") === host.includes(":") ? hostname : undefined;
   }
 }
