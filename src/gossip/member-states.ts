@@ -101,7 +101,7 @@ export class MemberStates {
   readonly unknownNodes: UnknownNodes;
   readonly queue = new BroadcastQueue();
   readonly counters = new MembershipCounters();
-  readonly health = new LocalHealth();
+  readonly health: LocalHealth;
   readonly intervalMs: number;
   readonly #prng: Prng;
   /** Unix ms, as of the last tick. */
@@ -123,6 +123,7 @@ export class MemberStates {
     this.unknownNodes = new UnknownNodes(left);
     this.#prng = prng;
     this.intervalMs = intervalMs;
+    this.health = new LocalHealth(intervalMs);
     this.wallMs = wallMs;
     this.#accusers = new Accusers(self.id, self.incarnation, this.table, intervalMs);
     this.#hasServed = self.phase === "serving";
@@ -233,6 +234,13 @@ export class MemberStates {
     const incarnation = isDown ? entry.downIncarnation : entry.incarnation;
     const kind = isDown && this.#hasServed ? "down" : "suspect";
     return encodeUpdate({ kind, id: entry.id, incarnation, by: this.self.id });
+  }
+
+  /** A suspicion that began before this node became slow gets the longer timeout too. */
+  stretchSuspicions(): void {
+    const maxMs = this.suspicionMs * this.health.slowness;
+    for (const { suspicion, record } of this.table.suspects)
+      if (!isLeaving(record)) suspicion?.stretch(maxMs);
   }
 
   /** Declares the suspects down whose timeout has expired. */
@@ -400,8 +408,7 @@ export class MemberStates {
 
   /** A node that has announced its leave and then falls silent gets a short timeout. */
   #newSuspicion(entry: Entry, by: NodeId, nowMs: number): Suspicion {
-    const isLeaving = entry.record.phase === "leaving" || entry.record.phase === "left";
-    const maxMs = isLeaving ? this.intervalMs : this.suspicionMs * this.health.factor;
+    const maxMs = isLeaving(entry.record) ? this.intervalMs : this.suspicionMs * this.health.factor;
     return new Suspicion(nowMs, maxMs, confirmationsNeeded(this.nodeCount), by);
   }
 
@@ -409,6 +416,10 @@ export class MemberStates {
   #spread(opinion: Opinion): void {
     if (opinion.incarnation > 0) this.queue.push(opinion.id, encodeUpdate(opinion));
   }
+}
+
+function isLeaving({ phase }: MemberRecord): boolean {
+  return phase === "leaving" || phase === "left";
 }
 
 /** True if two processes use the same incarnation. */

@@ -7,7 +7,9 @@
  *   every datagram             It carries updates (`broadcast-queue.ts`), heartbeats (the newest, and a random sample)
  *                              and any accusation against the receiver.
  *   no ack                     k other nodes try. The target then becomes suspect (`member-states.ts`), and is declared
- *                              down after the suspicion timeout.
+ *                              down after the suspicion timeout, which a slow node extends (`local-health.ts`).
+ *   half of that timeout       Each node asks the suspect itself. Among many updates, a refutation may not reach every
+ *                              node that the suspicion has reached.
  *
  * The work for a tick or a datagram depends on the number of suspects and updates, but not on the number of members.
  *
@@ -40,6 +42,8 @@ const JITTER = 0.2;
 /** One node that is down is pinged after this many intervals. */
 const GREETING_INTERVALS = 3;
 const TELLS_MAX = 3;
+/** Per interval. */
+const LAST_CALLS_MAX = 64;
 /** A change of this node's record goes to this many nodes at once. The others learn it from the probes. */
 const NEWS_FANOUT = 3;
 const NEWS_FANOUT_SMALL = 8;
@@ -92,7 +96,12 @@ export class Membership {
 
   /** Lifeguard's local health score, from 0 (healthy) to 8. */
   get health(): number {
-    return this.#states.health.score;
+    return this.#states.health.factor - 1;
+  }
+
+  /** The factor by which stalls of this process extend its waits for other nodes, from 1 to 9. */
+  get slowness(): number {
+    return this.#states.health.slowness;
   }
 
   /** True if any other member has been heard since the start, by datagram, exchange or link. */
@@ -257,6 +266,13 @@ export class Membership {
     this.#nextPeriodMs = Math.max(nowMs, this.#nextPeriodMs);
   }
 
+  /** Records a frequent timer of this process, which was set to `delayMs` and has fired `lateMs` late. */
+  noteTimer(delayMs: number, lateMs: number): void {
+    const before = this.slowness;
+    this.#states.health.noteTimer(delayMs, lateMs);
+    if (this.slowness > before) this.#states.stretchSuspicions();
+  }
+
   /**
    * The suspicion level of a node's silence: 1 is normal, and 8 is high. It is 0 for a node that was never heard from.
    */
@@ -289,6 +305,7 @@ export class Membership {
     this.#prober.probeNext(effects);
     this.#prober.probeSilent(effects);
     this.#remindSuspects(effects);
+    this.#callSuspects(effects);
     if (this.#builder.heartbeat % GREETING_INTERVALS === 0) this.#greetDown(effects);
   }
 
@@ -300,6 +317,17 @@ export class Membership {
       if (entry.suspicion?.isAccusedBy(this.self.id) !== true || entry.isProbed) continue;
       effects.toTell.add(entry);
       told++;
+    }
+  }
+
+  #callSuspects(effects: Effects): void {
+    let called = 0;
+    for (const entry of this.#table.suspects) {
+      if (called >= LAST_CALLS_MAX) return;
+      if (entry.isProbed || effects.toTell.has(entry)) continue;
+      if (entry.suspicion?.takeLastCall(effects.nowMs) !== true) continue;
+      this.#builder.sendLastCall(entry, effects);
+      called++;
     }
   }
 

@@ -61,6 +61,17 @@ export class MessageBuilder {
     this.send({ kind, to, target: receiver.id, sequence, receiver }, effects);
   }
 
+  /** Pings a suspect for its record. It is probably dead, so the datagram uses up no update. */
+  sendLastCall(receiver: Entry, effects: Effects): void {
+    const to = receiver.record.peerAddress;
+    this.#begin({ kind: "ping", to, target: receiver.id, sequence: 0, receiver }, true);
+    const accusation = this.#states.accusationOf(receiver);
+    if (accusation !== undefined) this.#writer.addUpdate(accusation);
+    this.#writer.addUpdate(this.#states.ownUpdate);
+    if (this.#states.nodeCount > SMALL_CLUSTER_MAX) this.#writer.addUpdate(this.#layoutUpdate());
+    effects.datagrams.push({ to, bytes: this.#writer.finish(NO_HEARTBEATS) });
+  }
+
   /** Tells an earlier generation of a member that it is superseded. It gets only the record of its successor. */
   sendSuccessor(to: string, successor: Entry, effects: Effects): void {
     const { id, record } = successor;
@@ -69,10 +80,12 @@ export class MessageBuilder {
     effects.datagrams.push({ to, bytes: this.#writer.finish(NO_HEARTBEATS) });
   }
 
-  #begin({ kind, target, sequence, receiver, isReached = false }: Letter): void {
+  #begin(
+    { kind, target, sequence, receiver, isReached = false }: Letter,
+    wantsRecord = receiver?.isBehind ?? false,
+  ): void {
     const { self, table } = this.#states;
     const { id: sender, incarnation, version } = self;
-    const wantsRecord = receiver?.isBehind ?? false;
     const cannotCall = receiver?.isUncallable ?? false;
     const head = { kind, wantsRecord, isReached, cannotCall, sender, target, sequence };
     const { heartbeat } = this;

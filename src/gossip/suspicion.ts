@@ -8,6 +8,7 @@
  * moves the timeout towards `min`. Later accusers matter less than the first ones, hence the logarithm.
  */
 import { assert } from "../base/assert.ts";
+import { HEALTH_SCORE_MAX } from "./local-health.ts";
 import type { NodeId } from "./member.ts";
 
 /** Independent confirmations after which waiting longer would tell nothing new. */
@@ -16,12 +17,16 @@ export const CONFIRMATIONS_NEEDED = 3;
 const INTERVALS_MAX = 4;
 /** The shortest timeout as a fraction of the longest. */
 const SHRINK = 0.5;
+/** In the second half of the timeout, the suspect is asked directly at most this often. */
+const LAST_CALLS_MAX = 4;
 
 export class Suspicion {
   readonly startMs: number;
   #maxMs: number;
   readonly #needed: number;
   #shiftMs = 0;
+  #postponedCount = 0;
+  #calledMs = -Infinity;
   /** The accusers; the first is not a confirmation. At most `needed + 1`. */
   readonly #voices: Set<NodeId>;
 
@@ -59,9 +64,25 @@ export class Suspicion {
     return true;
   }
 
-  /** Extends the deadline to at least `untilMs`, after a pause of the local process. */
+  /** Extends the deadline to at least `untilMs`, after a pause of the local process; only so many times. */
   postpone(untilMs: number): void {
-    this.#shiftMs += Math.max(0, untilMs - this.deadlineMs);
+    if (untilMs <= this.deadlineMs || this.#postponedCount >= HEALTH_SCORE_MAX) return;
+    this.#postponedCount++;
+    this.#shiftMs += untilMs - this.deadlineMs;
+  }
+
+  /** Raises the longest timeout to at least `maxMs`, because the local process has become slow. */
+  stretch(maxMs: number): void {
+    this.#maxMs = Math.max(this.#maxMs, maxMs);
+  }
+
+  /** Returns true, and counts the call as made, if it is time to ask the suspect directly. */
+  takeLastCall(nowMs: number): boolean {
+    const halfMs = this.timeoutMs / 2;
+    if (nowMs < this.startMs + halfMs || nowMs - this.#calledMs < halfMs / LAST_CALLS_MAX)
+      return false;
+    this.#calledMs = nowMs;
+    return true;
   }
 }
 

@@ -223,7 +223,8 @@ export class ClusterBootstrap implements PeerHandler {
       this.#clocks,
     );
     this.#cluster = cluster;
-    local.events.paused.on(() => this.#server.dropAllLinks());
+    local.events.slept.on(() => this.#server.dropAllLinks());
+    local.events.paused.on(() => this.#server.dropQueued());
     const noteCluster = (): void => {
       const { newest, members } = cluster.layouts.current;
       directory.noteCluster({

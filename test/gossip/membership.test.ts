@@ -269,6 +269,35 @@ describe("nobody is convicted on one node's word", () => {
     expect(ping!.updates).toContainEqual(opinion("suspect", 2, 0));
   });
 
+  test("a node asks a suspect itself before it gives a verdict on hearsay", () => {
+    const membership = subject(200);
+    const suspects = Array.from({ length: 20 }, (_, at) => at + 2);
+    for (const at of suspects) hear(membership, 1, [opinion("suspect", at, 1)]);
+    // They have refuted long ago, and tell that to a node that asks.
+    while (membership.nextTickMs < 8000) {
+      const nowMs = membership.nextTickMs;
+      for (const { target } of sent(membership.tick(nowMs, WALL_MS))) {
+        const at = suspects.find((each) => idOf(each) === target);
+        if (at !== undefined)
+          hear(membership, at, [record(at, { incarnation: INCARNATION + 1 })], nowMs);
+      }
+    }
+    expect(suspects.filter((at) => livenessOf(membership, at) !== "alive")).toEqual([]);
+  });
+
+  test("stalls extend a running suspicion by a bounded factor, and one pause does not", () => {
+    const membership = subject();
+    hear(membership, 1, [opinion("suspect", 2, 1)]);
+    membership.noteTimer(50, 60_000);
+    expect(membership.slowness).toBe(1);
+    for (let stall = 0; stall < 100; stall++) membership.noteTimer(50, 200);
+    expect(membership.slowness).toBe(9);
+    sleepUntil(membership, 20_000);
+    expect(livenessOf(membership, 2)).toBe("suspect");
+    sleepUntil(membership, 36_010);
+    expect(livenessOf(membership, 2)).toBe("down");
+  });
+
   test("silence leads to suspicion, helpers are asked first, and to the verdict after the time", () => {
     const membership = subject(3);
     const kinds: string[] = [];

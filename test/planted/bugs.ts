@@ -29,6 +29,7 @@ import { FAILOVER_BUGS } from "./failover-bugs.ts";
 import { FALSE_ALARM_BUGS } from "./false-alarm-bugs.ts";
 import { FAULT_INJECTION_BUGS } from "./fault-injection-bugs.ts";
 import { FAULTY_NODES } from "./faulty-node-bugs.ts";
+import { SLOW_STARTS } from "./slow-start-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
 import { LEVELS } from "./level-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
@@ -814,6 +815,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...FALSE_ALARM_BUGS,
   ...FAULT_INJECTION_BUGS,
   ...FAULTY_NODES,
+  ...SLOW_STARTS,
   ...SECOND_FAULTS,
   ...RECOVERY,
   ...TOUCH,

@@ -24,7 +24,7 @@ import { LAYOUT_MEMBERS_MAX, type LayoutMember } from "../../ring/layout.ts";
 import { JOIN, nameTaken } from "./layout/layout-join.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import type { NodeConfig, NodeDirectory } from "../local/node/node-config.ts";
-import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
+import { callEach } from "../peers/pacing/call-each.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
 import type { KnockMessage, KnockReply, PeerRequest, Sender } from "../peers/peer-messages.ts";
@@ -50,6 +50,12 @@ interface Heard extends ClaimAnswer {
 }
 
 const ASK_EVERY_MS = 200;
+/**
+ * Each question opens a connection, and many waiting nodes could keep the seeds from founding. So all but the first
+ * seed pause for a multiple of the time that their last round has taken, up to a limit.
+ */
+const PAUSE_PER_ROUND = 4;
+const PAUSE_MS_MAX = 2000;
 const ASK_TIMEOUT_MS = 1000;
 /** How often a waiting node logs that it waits: with the same reason, and with another one. */
 const LOG_EVERY_ROUNDS = 50;
@@ -58,8 +64,6 @@ const LOG_CHANGE_ROUNDS = 5;
 const FOUNDING_ROUNDS = 10;
 /** A node other than the first seed asks at most this many seeds in a round: the first, and the others in turn. */
 export const SEEDS_ASKED_MAX = 8;
-/** The founder calls at most this many advertised addresses at once. */
-const CALLED_AT_ONCE_MAX = 64;
 /** After a removal, `hutch init` makes no machine its own seed. */
 const FOUND_AGAIN =
   ". If these are machines of `hutch init` and all have lost their disks, run `hutch init DIR --found-again`, and " +
@@ -124,6 +128,7 @@ export class Formation {
     const { seeds } = this.config;
     let logged = { round: -Infinity, reason: "" };
     for (let round = 0; ; round++) {
+      const startMs = clock.monoMs();
       const outcome = await this.round(round, onSeedsMissing);
       if ("layouts" in outcome) return outcome;
       const { answered, reason } = outcome;
@@ -134,7 +139,8 @@ export class Formation {
         logger.info("waiting_for_cluster", { seeds: seeds.length, answered, reason });
         logged = { round, reason };
       }
-      await clock.sleep(ASK_EVERY_MS);
+      const pauseMs = this.isFirstSeed ? 0 : PAUSE_PER_ROUND * (clock.monoMs() - startMs);
+      await clock.sleep(Math.max(ASK_EVERY_MS, Math.min(PAUSE_MS_MAX, pauseMs)));
     }
   }
 
@@ -148,7 +154,7 @@ export class Formation {
     const asked = this.isFirstSeed ? seeds : seedsInRound(seeds, self.id, round);
     const rivals = this.isFirstSeed ? claim.rivals : [];
     const [answers, ofRivals] = await Promise.all([
-      Promise.all(asked.map((seed) => this.ask(seed))),
+      this.askAll(asked),
       this.askRivals(rivals.filter(({ peerAddress }) => !asked.includes(peerAddress))),
     ]);
     const ofSeeds = answers.filter((answer) => typeof answer !== "string");
@@ -220,7 +226,7 @@ export class Formation {
     }
     const unchecked = new Map(known.map((one) => [one.id, one]));
     for (const id of responding) unchecked.delete(id);
-    await forEachConcurrently(CALLED_AT_ONCE_MAX, [...unchecked.values()], async (member) => {
+    await callEach(this.peers.options.clock, [...unchecked.values()], async (member) => {
       if (await this.#responds(member)) responding.add(member.id);
     });
     return known.filter(({ id }) => responding.has(id));
@@ -251,6 +257,15 @@ export class Formation {
     const layout = assignLayout({ version: 1, q, n: config.n, members });
     peers.options.logger.info("cluster_founded", { nodes: members.length, partitions: q });
     return { clusterId, clusterSecret, layouts: LayoutState.first(layout) };
+  }
+
+  /** The responses are in the order of the seeds. */
+  private async askAll(seeds: readonly PeerAddress[]): Promise<(Heard | string)[]> {
+    const answers: (Heard | string)[] = [];
+    await callEach(this.peers.options.clock, [...seeds.entries()], async ([at, seed]) => {
+      answers[at] = await this.ask(seed);
+    });
+    return answers;
   }
 
   /** The responses of those that are still at their addresses. */

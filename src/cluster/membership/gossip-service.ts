@@ -121,7 +121,8 @@ export class GossipService {
     try {
       const body = MEMBERS.encode(this.membership.snapshot());
       const question = { topic: "members", body } as const;
-      const answer = await ask(this.#peers, node, question, PULL_TIMEOUT_MS, "client");
+      const timeoutMs = PULL_TIMEOUT_MS * this.membership.slowness;
+      const answer = await ask(this.#peers, node, question, timeoutMs, "client");
       if (this.#life === "stopped") return false;
       this.#learn(answer, node);
       return true;
@@ -134,9 +135,9 @@ export class GossipService {
     }
   }
 
-  /** Sends the member table to `node`, and learns nothing from its response. Returns false if there was none. */
+  /** Sends this node's record to `node`, and learns nothing from its response. Returns false if there was none. */
   async push(node: NodeId): Promise<boolean> {
-    const body = MEMBERS.encode(this.membership.snapshot());
+    const body = MEMBERS.encode([{ record: this.membership.self, liveness: "alive" }]);
     const question = { topic: "members", body } as const;
     const table = await hear(this.#peers, node, question, MEMBERS, PULL_TIMEOUT_MS, "client");
     return table !== undefined;

@@ -37,14 +37,17 @@ export class MemberLives {
     this.node = node;
     this.seen = LIVES.load(node.store, ENTRY);
     node.events.viewChanged.on((changes) => {
-      for (const { id, after } of changes) if (id !== node.id) this.changed(id, after);
+      const batch = new WriteBatch();
+      for (const { id, after } of changes) if (id !== node.id) this.changed(id, after, batch);
+      if (batch.count > 0) void this.save(batch);
     });
   }
 
   /** A node that is only named in a layout, and has not been heard of, has no incarnation yet. */
-  private changed(id: NodeId, member: Member | undefined): void {
-    if (member === undefined) this.forget(id);
-    else if (member.record.incarnation > 0) this.saw(id, generationOf(member.record.incarnation));
+  private changed(id: NodeId, member: Member | undefined, batch: WriteBatch): void {
+    if (member === undefined) this.forget(id, batch);
+    else if (member.record.incarnation > 0)
+      this.saw(id, generationOf(member.record.incarnation), batch);
   }
 
   /** The node's generation before its current one; 0 if none was seen. */
@@ -52,17 +55,17 @@ export class MemberLives {
     return this.of(node).before;
   }
 
-  private saw(node: NodeId, generation: number): void {
+  private saw(node: NodeId, generation: number, batch: WriteBatch): void {
     const { last } = this.of(node);
     if (generation <= last) return;
     const lives = { last: generation, before: last };
     this.seen.set(node, lives);
-    void this.save(new WriteBatch().put(LIVES.key(node), ENTRY.encode(lives)));
+    batch.put(LIVES.key(node), ENTRY.encode(lives));
   }
 
   /** The node is no longer a member. */
-  private forget(node: NodeId): void {
-    if (this.seen.delete(node)) void this.save(new WriteBatch().delete(LIVES.key(node)));
+  private forget(node: NodeId, batch: WriteBatch): void {
+    if (this.seen.delete(node)) batch.delete(LIVES.key(node));
   }
 
   private of(node: NodeId): Lives {

@@ -26,7 +26,7 @@ import { DuplicateNodeGuard } from "./duplicate-node-guard.ts";
 import { GossipService } from "./gossip-service.ts";
 import { LostDirectoryGuard } from "./lost-directory-guard.ts";
 import { MemberLives } from "./member-lives.ts";
-import { PauseGuard } from "./pause-guard.ts";
+import { BEAT_MS, PauseGuard } from "./pause-guard.ts";
 import { Syncing } from "./syncing.ts";
 import { OwnDelay } from "../peers/health/own-delay.ts";
 import { SlowNodes } from "./slow-nodes.ts";
@@ -35,7 +35,7 @@ import { SlowNodes } from "./slow-nodes.ts";
 const PHI_SHOWN_MAX = 1000;
 /** Half of the time for which a syncing node waits for the response. */
 const CALL_BACK_MS = 500;
-/** A node of a larger cluster leaves the news of its return to gossip, because each member would get a whole table. */
+/** A node of a larger cluster leaves the news of its return to gossip, because each member would respond with a table. */
 const TOLD_MEMBERS_MAX = 64;
 const LIVENESSES = ["alive", "suspect", "down"] as const;
 
@@ -75,15 +75,17 @@ export class NodeMembership implements Mechanism {
     this.delay = new OwnDelay(clock, node.store);
     this.guard = new PauseGuard(
       clock,
-      (gapMs) => this.paused(gapMs),
+      (gapMs, hasSlept) => this.paused(gapMs, hasSlept),
       (lateMs) => {
         this.delay.beat(lateMs);
+        this.gossip.membership.noteTimer(BEAT_MS, lateMs);
         node.cluster.steadiness.beat(node.view, node.cluster.aside.has(node.id));
       },
     );
     this.gossip = new GossipService(node, peers, datagrams, this.guard);
     this.slowNodes = new SlowNodes(node, this.delay, this.gossip.calls);
     peers.onLate = (peer) => this.slowNodes.wasLate(peer);
+    peers.slowness = () => this.gossip.membership.slowness;
     this.syncing = new Syncing(node, peers, antiEntropy, this.gossip, clocks);
     this.duplicates = new DuplicateNodeGuard(node, peers, this.gossip);
     this.lostDirectory = new LostDirectoryGuard(node, peers.options);
@@ -165,12 +167,16 @@ export class NodeMembership implements Mechanism {
     this.gossip.setSelf({ bucketsHash: this.node.buckets.hash });
   }
 
-  private paused(gapMs: number): void {
+  /** The links stay open, because reopening all of them could cause the next pause (fresh answers). */
+  private paused(gapMs: number, hasSlept: boolean): void {
     this.node.logger.warn("paused", { ms: Math.round(gapMs) });
     this.gossip.notePause();
     this.syncing.enter("paused");
     this.node.time.pauseCount++;
-    this.peers.dropAllLinks();
+    if (hasSlept) {
+      this.peers.dropAllLinks();
+      this.node.events.slept.tell();
+    } else this.peers.abandonCalls();
     this.node.events.paused.tell(gapMs);
   }
 }

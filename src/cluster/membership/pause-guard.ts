@@ -5,7 +5,7 @@
  *                        ^ lastBeat       ^ a message arrives: check() finds the gap before it is processed
  *
  * Messages that queued up meanwhile are stale: their senders may have timed out, and other nodes may have declared this
- * one down. So `check` runs before every inbound message, and when it fires, the guard's owner drops its connections
+ * one down. So `check` runs before every inbound message, and when it fires, the guard's owner drops those messages
  * and enters `syncing`.
  *
  * Every check is also a beat. A node that works through a long queue has late timers but is not paused, and
@@ -23,19 +23,19 @@ const NAP_MS = 50;
 
 export class PauseGuard {
   readonly #clock: Clock;
-  readonly #onPause: (gapMs: number) => void;
+  readonly #onPause: (gapMs: number, hasSlept: boolean) => void;
   readonly #onBeat: (lateMs: number) => void;
   readonly #sleep: MachineSleep;
   #lastBeatMs: number;
   #timer: Timer | undefined = undefined;
 
   /**
-   * @param onPause called synchronously, once for each pause
+   * @param onPause called synchronously, once for each pause; `hasSlept` if the monotonic clock has stood still
    * @param onBeat receives the lateness of each timer
    */
   constructor(
     clock: Clock,
-    onPause: (gapMs: number) => void,
+    onPause: (gapMs: number, hasSlept: boolean) => void,
     onBeat: (lateMs: number) => void = () => undefined,
   ) {
     this.#onBeat = onBeat;
@@ -58,7 +58,7 @@ export class PauseGuard {
     const gapMs = nowMs - this.#lastBeatMs + sleptMs;
     this.#lastBeatMs = nowMs;
     if (this.#timer === undefined || (gapMs <= PAUSE_MS && sleptMs < NAP_MS)) return;
-    this.#onPause(gapMs);
+    this.#onPause(gapMs, sleptMs > 0);
   }
 
   stop(): void {

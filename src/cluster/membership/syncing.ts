@@ -12,6 +12,10 @@
  *                                fetch the local partitions from the other replicas instead (healthy majority)
  *   all done                     `serving`
  *
+ * Invariant (fresh answers): every member is asked after the node's last pause, and no earlier response counts. The
+ * links stay open during a pause and few are opened in one turn, so that asking again does not cause the next pause.
+ * A slow node extends its waits for responses by the factor of `gossip/local-health.ts`.
+ *
  * A node that cannot call this one reports a hint, so a node that cannot be called stays syncing.
  *
  * A node without room for puts would refuse what it waits for, and misses writes while it serves too. So it waits for
@@ -37,17 +41,12 @@ import { askForOutage } from "../repair/anti-entropy/missed-writes.ts";
 import { askForHorizon, checkDisk } from "../repair/horizon/rollback-check.ts";
 import type { ClockCheck } from "../local/clocks/clock-check.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
-import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
+import { callEach } from "../peers/pacing/call-each.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import type { HintsHeldMessage, HintsHeldReply } from "../peers/peer-messages.ts";
 import type { GossipService } from "./gossip-service.ts";
 
 const ASK_TIMEOUT_MS = 1000;
-/**
- * Further nodes wait their turn. Opening a thousand connections in one turn of the event loop would count as a pause,
- * which starts syncing over.
- */
-const ASKED_AT_ONCE_MAX = 64;
 /** The pause between the first two rounds. Each further pause doubles, up to `intervalMs`. */
 const FIRST_PAUSE_MS = 25;
 const LONGEST_PAUSE_MS = 500;
@@ -170,7 +169,8 @@ export class Syncing {
     if (this.node.view.others.length === 0) return this.leave(0);
     this.node.logger.info("syncing", { reason });
     this.node.data.state.fallBehind();
-    this.gossip.setSelf({ phase: "syncing" });
+    // Each new record travels to every member.
+    if (!this.isSyncing) this.gossip.setSelf({ phase: "syncing" });
     this.session = new SyncSession();
     this.session.areLinksBroken = reason === "links_broken";
     this.askAfter(0, this.session);
@@ -223,9 +223,9 @@ export class Syncing {
   private async round(session: SyncSession): Promise<void> {
     if (this.node.time.horizon.isDiskInDoubt) await checkDisk(this.node);
     if (this.node.time.trusted.isOutvoted) return;
-    const open = this.node.view.others.filter((id) => !session.done.has(id));
+    const open = this.node.view.following.filter((id) => !session.done.has(id));
     const awaited: NodeId[] = [];
-    await forEachConcurrently(ASKED_AT_ONCE_MAX, open, async (id) => {
+    await this.callEach(open, async (id) => {
       if (!session.isOver && !(await this.ask(id, session))) awaited.push(id);
     });
     if (session.isOver) return;
@@ -245,6 +245,14 @@ export class Syncing {
     if (session.isOver) return;
     if (session.accuser === undefined) this.leave(session.lastGeneration);
     else this.session = undefined;
+  }
+
+  private callEach(nodes: readonly NodeId[], call: (node: NodeId) => Promise<void>): Promise<void> {
+    return callEach(this.node.clock, nodes, call, (node) => this.peers.isConnected(node));
+  }
+
+  private get askTimeoutMs(): number {
+    return ASK_TIMEOUT_MS * this.gossip.membership.slowness;
   }
 
   /** True if the node cannot store the writes that it has missed, and may serve without them. */
@@ -269,7 +277,8 @@ export class Syncing {
       if (this.node.cluster.aside.isLossy(node)) return true;
       const isFaulty = !view.isServing(node) || this.peers.cannotCall(node);
       const waitedMs = clock.monoMs() - session.progressMs.get(node)!; // `ask` has set it
-      return waitedMs >= (isFaulty ? FAULTY_PATIENCE_MS : PATIENCE_MS);
+      const { slowness } = this.gossip.membership;
+      return waitedMs >= (isFaulty ? FAULTY_PATIENCE_MS * slowness : PATIENCE_MS);
     };
     if ((session.done.size + 1) * 2 <= view.planned.size || !awaited.every(isStuck)) return false;
     const nodes = awaited.map((node) => view.nameOf(node)).join();
@@ -284,9 +293,9 @@ export class Syncing {
     const askedMs = clock.monoMs();
     const waitedMs = askedMs - session.progressMs.getOrInsert(node, askedMs);
     // A node that does not serve may send no write that would be late, and so learn of no lease.
-    if (waitedMs >= ASK_TIMEOUT_MS) this.peers.onLate(node);
+    if (waitedMs >= this.askTimeoutMs) this.peers.onLate(node);
     try {
-      const reply = await peers.call(node, this.question(false), ASK_TIMEOUT_MS, "replica");
+      const reply = await peers.call(node, this.question(false), this.askTimeoutMs, "replica");
       if (reply.kind !== "hints-held") return false;
       events.responded.tell({ member: node, askedMs });
       return this.heard(node, reply, session);
@@ -349,7 +358,9 @@ export class Syncing {
   private async tellRepaired({ done }: SyncSession): Promise<void> {
     const { peers } = this.node;
     const message = this.question(true);
-    const told = [...done].map((node) => peers.call(node, message, ASK_TIMEOUT_MS, "replica"));
-    await Promise.allSettled(told);
+    // A node that is not told reports its dropped hints again, which costs only another comparison.
+    await this.callEach([...done], async (node) => {
+      await Promise.allSettled([peers.call(node, message, this.askTimeoutMs, "replica")]);
+    });
   }
 }

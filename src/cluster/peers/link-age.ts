@@ -28,6 +28,7 @@ export class LinkAge {
   private lastMs: number;
   /** The time since which all messages have been old; -1 if the last one was not. */
   private oldSinceMs = -1;
+  private hasMeasured = false;
 
   /** @param acceptedMs monotonic, like all times here */
   constructor(acceptedMs: number) {
@@ -40,11 +41,17 @@ export class LinkAge {
     const lagMs = (Math.floor(arrivedMs - this.acceptedMs) - sentAtMs) | 0;
     const forgottenMs = (arrivedMs - this.lastMs) * FORGET_SHARE;
     this.lastMs = arrivedMs;
+    this.hasMeasured = true;
     this.leastLagMs = Math.min(this.leastLagMs + forgottenMs, lagMs);
     const ageMs = Math.max(0, lagMs - this.leastLagMs - ROUNDING_MS);
     if (ageMs < OFF_BY_MS) this.oldSinceMs = -1;
     else if (this.oldSinceMs < 0) this.oldSinceMs = arrivedMs;
     return ageMs;
+  }
+
+  /** How much too young the decay and the rounding make a message that arrives now; `Infinity` before the first. */
+  errorMs(nowMs: number): number {
+    return this.hasMeasured ? (nowMs - this.lastMs) * FORGET_SHARE + 2 * ROUNDING_MS : Infinity;
   }
 
   /** True if all messages have been old for so long that the clocks must be the cause. */

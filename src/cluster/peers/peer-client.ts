@@ -68,6 +68,8 @@ export class PeerClient implements Peers {
   readonly times = newPeerTimes();
   /** As in `LinkContext`. */
   onLate: (node: NodeId) => void = () => undefined;
+  /** As in `ConnectionPorts`. */
+  slowness: () => number = () => 1;
   /** Requests outside the links use the same options. */
   readonly options: PeerClientOptions;
   private readonly context: LinkContext;
@@ -87,6 +89,7 @@ export class PeerClient implements Peers {
       counters,
       times,
       onLate: (node) => this.onLate(node),
+      slowness: () => this.slowness(),
       turn: new FlushTurn(options.clock, options.stages),
       replied: options.stages.define("reply", tellReplies),
     };
@@ -170,6 +173,10 @@ export class PeerClient implements Peers {
     }
     if (this.busy.size > 0 && !this.isClosed)
       this.timer ??= this.options.clock.after(EXPIRE_EVERY_MS, () => this.expire());
+  }
+
+  isConnected(node: NodeId): boolean {
+    return this.links.get(node)?.connection.isOpen === true;
   }
 
   isReachable(node: NodeId): boolean {
@@ -264,6 +271,11 @@ export class PeerClient implements Peers {
   }
 
   /** After a pause of this node, requests in flight have unknown outcomes, and their timeouts are no peer's fault. */
+  abandonCalls(): void {
+    for (const link of this.links.values()) link.abandonCalls();
+  }
+
+  /** As `abandonCalls`, and closes the links. */
   dropAllLinks(): void {
     for (const { connection, breaker, delay } of this.links.values()) {
       connection.drop("this node was paused");

@@ -52,6 +52,8 @@ export interface ConnectionPorts {
   addressOf(node: NodeId): PeerAddress | undefined;
   /** The node's name in the layouts, which its certificate has to contain. */
   nameOf?(node: NodeId): string | undefined;
+  /** The factor by which a slow node extends an attempt to connect, so that it need not repeat that work. */
+  slowness?(): number;
 }
 
 /** The events that the owning `PeerLink` receives. */
@@ -177,8 +179,9 @@ export class PeerConnection {
     const attempt: Attempt = { address, link: undefined };
     this.attempt = attempt;
     this.dialedMs = clock.monoMs();
+    const timeoutMs = CONNECT_TIMEOUT_MS * (this.ports.slowness?.() ?? 1);
     transport
-      .connect(address, encodeHello(hello()), CONNECT_TIMEOUT_MS, (link) => {
+      .connect(address, encodeHello(hello()), timeoutMs, (link) => {
         attempt.link = link;
         return {
           message: (bytes) => this.heard(attempt, bytes),

@@ -468,6 +468,14 @@ export class PeerLink implements ConnectionEvents, Flushable {
     }
   }
 
+  /** Fails all calls and an attempt to connect, without blaming the peer. An open link stays, and ignores replies. */
+  abandonCalls(): void {
+    if (this.connection.isConnecting) this.connection.drop("this node was paused");
+    else if (this.isBusy) this.rejectAll("unreachable");
+    this.breaker.reset();
+    this.delay.reset();
+  }
+
   /** Clears all failures, because the node has come up. */
   retryNow(): void {
     this.connection.retryNow();

@@ -138,6 +138,8 @@ export class ServerLink implements LinkEvents, Flushable, Sender {
   /** This link's part of `counters.replyBytes`. */
   private accountedBytes = 0;
   private isEnded = false;
+  /** A message that seems to be sent before this time may have waited during a pause of this process. */
+  private staleBeforeMs = -Infinity;
 
   constructor(link: Link, hello: Hello, version: number, context: ServerLinkContext) {
     this.link = link;
@@ -196,7 +198,10 @@ export class ServerLink implements LinkEvents, Flushable, Sender {
     const request = frames.readRequest(nowMs < deadlineMs ? compression : undefined);
     counters.requests++;
     if (nowMs >= deadlineMs) counters.expired++;
-    else if (request === undefined) this.reply(id, deadlineMs, NOT_IMPLEMENTED);
+    // The question for hints is about the present, and nodes that resume together send it to each other at once.
+    if (sentMs < this.staleBeforeMs && request?.kind !== "hints-held") return this.close();
+    if (nowMs >= deadlineMs) return;
+    if (request === undefined) this.reply(id, deadlineMs, NOT_IMPLEMENTED);
     else if (this.mayOnlyKnock && request.kind !== "knock") this.reply(id, deadlineMs, ONLY_KNOCKS);
     else if (this.isFull()) this.refuse(id, deadlineMs, OVERLOADED);
     else this.serve(request, new ServedRequest(this, request, id, nowMs, deadlineMs));
@@ -297,6 +302,13 @@ export class ServerLink implements LinkEvents, Flushable, Sender {
     counters.batches++;
     counters.bytesOut += batch.length;
     this.link.send(sealBatch(batch));
+  }
+
+  /** After a pause of this process, closes the link now or later if it has a request from before the pause ended. */
+  dropQueued(): void {
+    const nowMs = this.context.clock.monoMs();
+    this.staleBeforeMs = nowMs + this.age.errorMs(nowMs);
+    if (this.inWork > 0 || this.replies.count > 0 || this.staleBeforeMs === Infinity) this.close();
   }
 
   /** The last messages of a peer that has closed the link are still served. */

@@ -132,7 +132,11 @@ export class PeerServer {
     return served;
   }
 
-  /** After a pause of this process, the requesters have timed out. */
+  /** After a pause of this process, the requesters may have timed out. */
+  dropQueued(): void {
+    for (const link of this.links) link.dropQueued();
+  }
+
   dropAllLinks(): void {
     for (const link of this.links) link.close();
   }

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { SLOW_START } from "./slow-start.scenes.ts";
 
 const PAUSE_MS = 2000;
 const REQUESTS = 60;
@@ -55,6 +56,8 @@ describe("a pause of two seconds", () => {
     }
   });
 });
+
+test.each(SLOW_START.map((scene) => [scene.name, scene] as const))("%s", (_, scene) => scene(1));
 
 const HOUR_MS = 3_600_000;
 

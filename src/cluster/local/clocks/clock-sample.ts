@@ -45,12 +45,7 @@ export class ClockSample {
  * order is stable, so that the sample needs few links.
  */
 function candidatesOf(view: ClusterView): NodeId[] {
-  const sorted = view.others.toSorted();
-  const start = Math.max(
-    0,
-    sorted.findIndex((member) => member > view.self),
-  );
-  const following = [...sorted.slice(start), ...sorted.slice(0, start)];
+  const { following } = view;
   const up = following.filter((member) => view.isUp(member));
   return [...up, ...following.filter((member) => !view.isUp(member))];
 }

@@ -118,7 +118,9 @@ export class BucketExchange implements Mechanism {
     const sources = buckets.isUnfetched
       ? view.readLayout.members.map(({ id }) => id).filter((id) => id !== view.self)
       : view.others;
-    if (sources.length > 0) await this.exchangeWithAny(sources.filter((id) => view.isUp(id)));
+    const isSource = new Set(sources);
+    const up = view.following.filter((id) => isSource.has(id) && view.isUp(id));
+    if (sources.length > 0) await this.exchangeWithAny(up);
     buckets.isUnfetched = false;
   }
 

@@ -56,6 +56,8 @@ export class NodeEvents {
   readonly floorLearned = new Signal<{ readonly partition: number; readonly gcFloor: number }>();
   /** This process was paused for this many ms. Its view of other nodes and its queued work are stale. */
   readonly paused = new Signal<number>();
+  /** Precedes `paused` if the monotonic clock has stood still, so that no link can tell the age of a message. */
+  readonly slept = new Signal();
   /** A majority has found this node's wall clock wrong, or right again (`TrustedClock.isOutvoted`). */
   readonly clockJudged = new Signal();
   /** The hybrid clock was set back, so earlier ticks of this process no longer compare with later ones. */

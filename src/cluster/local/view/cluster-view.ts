@@ -63,6 +63,12 @@ export class ClusterView {
     return (this.knownOthers ??= [...this.planned.keys()].filter((id) => id !== this.self));
   }
 
+  /** `others` by their random ids, beginning after this node, so that not all nodes turn to the same member first. */
+  get following(): readonly NodeId[] {
+    const sorted = this.others.toSorted();
+    return [...sorted.filter((id) => id > this.self), ...sorted.filter((id) => id < this.self)];
+  }
+
   get voters(): Voters {
     return votersOfMembers.getOrInsertComputed(this.planned, (all) => new Voters(all.values()));
   }

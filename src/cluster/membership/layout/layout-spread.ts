@@ -93,7 +93,7 @@ export class LayoutSpread {
   /** Learns the layouts that members have applied without this node, before gossip shows them. Never rejects. */
   async refresh(): Promise<void> {
     const { view } = this.node;
-    const asked = view.others.filter((other) => view.isUp(other)).slice(0, REFRESH_MEMBERS_MAX);
+    const asked = view.following.filter((other) => view.isUp(other)).slice(0, REFRESH_MEMBERS_MAX);
     await Promise.all(asked.map((other) => this.send(other, "compare")));
   }
 

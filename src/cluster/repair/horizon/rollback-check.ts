@@ -57,7 +57,7 @@ export async function checkDisk(node: NodeParts): Promise<void> {
   else
     await askForHorizon(
       node,
-      view.others.filter((member) => peers.isReachable(member)),
+      view.following.filter((member) => peers.isReachable(member)),
     );
 }
 
