@@ -24,7 +24,7 @@ export const SLOW_STARTS: readonly PlantedBug[] = [
     "verdict-on-hearsay",
     "A node that has missed a refutation declares the suspect down without asking it.",
     [
-      "test/gossip/membership.test.ts",
+      "gossip/membership.test.ts",
       "a node asks a suspect itself before it gives a verdict on hearsay",
     ],
     ["gossip/membership", "    this.#callSuspects(effects);\n", ""],

@@ -35,7 +35,7 @@ import { SlowNodes } from "./slow-nodes.ts";
 const PHI_SHOWN_MAX = 1000;
 /** Half of the time for which a syncing node waits for the response. */
 const CALL_BACK_MS = 500;
-/** A node of a larger cluster leaves the news of its return to gossip, because each member would respond with a table. */
+/** A node of a larger cluster leaves the news of its return to gossip, because each member responds with a table. */
 const TOLD_MEMBERS_MAX = 64;
 const LIVENESSES = ["alive", "suspect", "down"] as const;
 
