@@ -217,16 +217,17 @@ function pauseAfterListing(seed: number): void {
 function pauseAfterFrame(seed: number): void {
   const cluster = new HeldTurns(`paused frames/${seed}`);
   const local = cluster.local(0);
-  for (const isPaused of [false, true]) {
-    const key = `paused-${isPaused}`;
+  for (const halt of [undefined, "pause", "sleep"] as const) {
+    const key = `halted-${halt}`;
     cluster.hold(0);
     const sent = cluster.local(1).peers.call(local.id, mergeOf(local, key), WAIT_MS, "replica");
     cluster.world.run(ARRIVAL_MS);
     cluster.release(0);
-    if (isPaused) cluster.machines[0]!.pause(PAUSE_MS);
+    if (halt !== undefined) cluster.machines[0]![halt](PAUSE_MS);
     cluster.world.runUntil(Promise.allSettled([sent]));
     cluster.world.run(ARRIVAL_MS);
-    expect(isStored(local, key), key).toBe(!isPaused);
+    expect(isStored(local, key), key).toBe(halt === undefined);
+    cluster.quiesce();
   }
 }
 
