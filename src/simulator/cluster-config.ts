@@ -36,7 +36,10 @@ export interface SimClusterOptions {
    */
   readonly ports?: (
     machine: SimNode,
-  ) => Pick<NodePorts, "access" | "tracer" | "outbound" | "memory" | "auditSink" | "parameters">;
+  ) => Pick<
+    NodePorts,
+    "access" | "tracer" | "outbound" | "memory" | "load" | "auditSink" | "parameters"
+  >;
   /** Receives every record in a message between nodes as it arrives. */
   readonly tap?: Tap;
   /** Wraps each node's unencrypted peer ports, for example to count its traffic. */

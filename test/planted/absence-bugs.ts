@@ -90,4 +90,43 @@ export const ABSENCES: readonly PlantedBug[] = [
     MODEL,
     [MANAGER, "sync < version && this.mayHoldLastCopies", "false"],
   ),
+  {
+    name: "dead-member-holds-growth",
+    what: "The autoscaler adds no node while a member is down.",
+    foundBy: "scaling",
+    scenario: "growsBesideDeadMember",
+    edits: [
+      {
+        file: "cluster/interface/admin/scale-report.ts",
+        find: "!passable.includes(id)",
+        replace: "true",
+      },
+    ],
+  },
+  {
+    name: "shrinks-beside-dead-member",
+    what: "The autoscaler removes a node while a member is down.",
+    foundBy: "scaling",
+    scenario: "growsBesideDeadMember",
+    edits: [
+      {
+        file: "cluster/interface/admin/scale-report.ts",
+        find: "shrinkObstacle: this.obstacle(members)",
+        replace: 'shrinkObstacle: ""',
+      },
+    ],
+  },
+  {
+    name: "grows-without-majorities",
+    what: "The autoscaler adds a node whose join would wait for the members that are down.",
+    foundBy: "scaling",
+    scenario: "holdsWithoutMajorities",
+    edits: [
+      {
+        file: "cluster/interface/admin/scale-report.ts",
+        find: '=== "" ? overdue : []',
+        replace: '=== "" ? overdue : overdue',
+      },
+    ],
+  },
 ];

@@ -25,6 +25,8 @@ const NEWS_MS_MAX = 10_000;
 export interface ScaleOptions {
   readonly count: number;
   readonly dataDir: string;
+  /** The cluster has recommended this count, and so can reach it without the members that are down. */
+  readonly isAdvised?: boolean;
   planFor(count: number): readonly NodePlan[];
   tell(note: string): void;
 }
@@ -56,7 +58,7 @@ async function resize(cluster: LocalCluster, options: ScaleOptions): Promise<voi
       "bad-config",
       `Cannot use --scale "${count}": outside 1 to ${LOCAL_NODES_MAX}`,
     );
-  await forgetRemoved(cluster);
+  await forgetRemoved(cluster, options.isAdvised === true);
   const save = (): void =>
     rememberNodes(
       dataDir,
@@ -84,14 +86,15 @@ async function resize(cluster: LocalCluster, options: ScaleOptions): Promise<voi
 
 /**
  * Nodes that are down and were removed meanwhile do not come back. The operator has to decide about
- * other down nodes.
+ * other down nodes, unless `maySomeBeDown`.
  */
-async function forgetRemoved(cluster: LocalCluster): Promise<void> {
+async function forgetRemoved(cluster: LocalCluster, maySomeBeDown: boolean): Promise<void> {
   const down = cluster.nodes.filter(({ isReady, isRunning }) => !isReady || !isRunning);
   if (down.length === 0) return;
   const members = await cluster.members();
   const missing = down.filter(({ plan }) => members.has(plan.id));
-  if (missing.length === 0) return down.forEach((node) => cluster.forget(node));
+  if (missing.length === 0 || maySomeBeDown)
+    return down.filter((node) => !missing.includes(node)).forEach((node) => cluster.forget(node));
   const ids = missing.map(({ plan }) => plan.id);
   throw new HutchError(
     "unavailable",

@@ -107,8 +107,8 @@ async function runUntilStopped(
     });
   // Leaves no orphaned node, however this process ends.
   process.on("exit", () => cluster.stop());
-  const resize = (count: number, tell: (note: string) => void): Promise<void> =>
-    scale(cluster, { count, dataDir, planFor, tell });
+  const resize = (count: number, tell: (note: string) => void, isAdvised = false): Promise<void> =>
+    scale(cluster, { count, dataDir, planFor, tell, isAdvised });
   let control: ReturnType<typeof serveControl>;
   void cluster.up.then(() => {
     control = serveControl(dataDir, async (wanted, tell) => {
@@ -121,7 +121,8 @@ async function runUntilStopped(
         );
       else await resize(wanted.nodes, tell);
     });
-    if (limits !== undefined) void autoscale(cluster, limits, (count) => resize(count, () => {}));
+    if (limits !== undefined)
+      void autoscale(cluster, limits, (count) => resize(count, () => {}, true));
   });
   process.exitCode = await cluster.run();
   control?.close();

@@ -60,3 +60,20 @@ test("a node that dies while it hands over keeps its data", async () => {
   expect(failure).toContain("Cannot let n2 go: it was ended by SIGKILL before");
   expect(rest).toEqual({ isKept: true, nodes: 2 });
 });
+
+test("a cluster with a member that is down grows only on its own advice", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), "hutch-scale-"));
+  try {
+    const cluster = new FakeCluster(dataDir, { exitCode: 0, how: "has stopped" });
+    cluster.nodes[0]!.isReady = false;
+    cluster.makeRoom = async () => {};
+    cluster.add = ({ id }) => Promise.reject(new Error(`${id} is started`));
+    const plans = [...cluster.nodes.map(({ plan }) => plan), { id: "n3" } as never];
+    const options = { count: 3, dataDir, planFor: () => plans, tell: () => {} };
+    await expect(scale(cluster, options)).rejects.toThrow("while n1 is not up");
+    await expect(scale(cluster, { ...options, isAdvised: true })).rejects.toThrow("n3 is started");
+    expect(cluster.nodes).toHaveLength(2);
+  } finally {
+    rmSync(dataDir, { recursive: true });
+  }
+});

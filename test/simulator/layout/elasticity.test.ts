@@ -19,6 +19,7 @@ import {
   put,
   remove,
 } from "../../support/sim-requests.ts";
+import { SCALING_SCENARIOS } from "./scaling.scenes.ts";
 
 const NOTICE_MS = 10_000;
 const versionOf = (cluster: SimCluster): number =>
@@ -526,3 +527,8 @@ test("the number of copies of a bucket changes while it serves, up and down", ()
     expect(total).toBe(n * written.size);
   }
 });
+
+test.each(SCALING_SCENARIOS.map((scenario) => [scenario.name, scenario] as const))(
+  "the advice: %s",
+  (_, scenario) => expect(() => scenario(1)).not.toThrow(),
+);

@@ -4,6 +4,7 @@ import type { ScaleQuestion, ScaleSummary } from "../../../administration/scalin
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { copiesIn } from "../../local/buckets/replica-count.ts";
 import { hear, survey } from "../../peers/topics.ts";
+import { majorityObstacle } from "../../membership/layout/removal-conditions.ts";
 import { advise, type ClusterLoad, loadOf, SPAN_COUNT } from "../../membership/scale/adviser.ts";
 import { SLOT_MS } from "../../membership/scale/load-history.ts";
 import {
@@ -86,18 +87,29 @@ export class ScaleReport {
     const settledSeconds = Math.max(...nodes.map((load) => load.settledSeconds));
     const machines = new Set(view.layout.members.map(({ peerAddress }) => machineOf(peerAddress)));
     const idleCores = Math.min(...nodes.map((load) => load.idleCores));
+    const passable = this.passable();
     return {
       spanMs: spanSeconds * SLOT_MS,
       nodes,
       settledSpans: Math.floor(settledSeconds / spanSeconds),
-      obstacle: this.obstacle(members),
+      obstacle: this.obstacle(members.filter(({ id }) => !passable.includes(id))),
+      shrinkObstacle: this.obstacle(members),
       hints: nodes.reduce((sum, { hints }) => sum + hints, 0),
       copies: Math.max(...copies.all().map((each) => copiesIn(view.layout, each))),
       isMachineFull: machines.size === 1 && idleCores < 1,
     };
   }
 
-  /** Why the layout may not change now; "" if it may. */
+  /** The members that a join would pass over at once. Without its majorities, it would wait for them. */
+  private passable(): readonly NodeId[] {
+    const { view, cluster } = this.node;
+    const { overdue } = cluster.downtimes;
+    if (overdue.length === 0) return overdue;
+    const factors = cluster.copies.all().map((each) => copiesIn(view.layout, each));
+    return majorityObstacle(view.layouts, factors, (id) => view.isUp(id)) === "" ? overdue : [];
+  }
+
+  /** Why a layout change that needs these members may not begin now; "" if it may. */
   private obstacle(members: readonly Measured[]): string {
     const { view } = this.node;
     if (this.own === undefined) return "a node without --seeds stays alone";

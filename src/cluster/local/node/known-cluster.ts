@@ -8,18 +8,20 @@ import { StandAside } from "../../peers/health/stand-aside.ts";
 import type { Buckets, KeyPlace } from "../buckets/bucket-properties.ts";
 import { Claims } from "../replica/claims.ts";
 import { BucketCopies } from "../view/bucket-copies.ts";
+import { Downtimes } from "./downtimes.ts";
 import { PeerHealth } from "../view/peer-health.ts";
 import { Relay } from "../view/relay.ts";
 import { ReplicaSets } from "../view/replica-sets.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import { MemberVersions } from "./member-versions.ts";
 import { LeftOver } from "./left-over.ts";
-import type { NodeDirectory } from "./node-config.ts";
+import type { NodeConfig, NodeDirectory } from "./node-config.ts";
 import type { NodeEvents } from "./node-events.ts";
 import { Steadiness } from "./steadiness.ts";
 
 interface Parts {
   readonly id: NodeId;
+  readonly config: NodeConfig;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly store: Store;
@@ -42,6 +44,7 @@ export class KnownCluster {
   /** Sends the requests that need one certain node. */
   readonly relay: Relay;
   readonly health: PeerHealth;
+  readonly downtimes: Downtimes;
   readonly steadiness: Steadiness;
   readonly claims: Claims;
   readonly #id: NodeId;
@@ -58,6 +61,7 @@ export class KnownCluster {
     );
     this.relay = new Relay(clock, peers, this);
     this.health = new PeerHealth(views, peers, this.aside, this.relay);
+    this.downtimes = new Downtimes(parts, views);
     this.steadiness = new Steadiness(clock);
     this.claims = new Claims(clock);
     events.paused.on((gapMs) => this.claims.notePause(gapMs));

@@ -36,7 +36,7 @@ import type { NodeWith } from "../../local/node/local-node.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
 import type { Proposal } from "./layout-vote.ts";
 
-type NodeParts = NodeWith<"config" | "clock" | "logger" | "events" | "cluster" | "view">;
+type NodeParts = NodeWith<"config" | "clock" | "logger" | "cluster" | "view">;
 
 /** The delay between the turns of two members, and before a member proposes again. */
 const TURN_MS = 1000;
@@ -50,8 +50,6 @@ interface Delay {
 
 export class PassOver {
   private readonly node: NodeParts;
-  /** Since when each member has been down, as far as this process has seen. */
-  private readonly downSinceMs = new Map<NodeId, number>();
   private delay: Delay | undefined;
   private newest = { version: 0, sinceMs: 0 };
   /** The circumstances under which the majorities were last found missing. */
@@ -60,11 +58,6 @@ export class PassOver {
 
   constructor(node: NodeParts) {
     this.node = node;
-    node.events.viewChanged.on((changes) => {
-      for (const { id, after } of changes)
-        if (after === undefined || node.view.isUp(id)) this.downSinceMs.delete(id);
-        else this.downSinceMs.getOrInsert(id, node.clock.monoMs());
-    });
   }
 
   /** The version that this node should propose now, if any. */
@@ -84,7 +77,7 @@ export class PassOver {
   }
 
   private delayIn(view: ClusterView): Delay {
-    const { clock, config } = this.node;
+    const { clock, cluster } = this.node;
     const { trackers, newest, conflicts } = view.state;
     const nowMs = clock.monoMs();
     if (this.newest.version !== newest.version)
@@ -99,8 +92,8 @@ export class PassOver {
       down.every((id) => view.isStaying(id)) &&
       trackers.behind("syncAck", newest.version).some((id) => !view.isUp(id));
     if (!isPossible) return { view, down, dueMs: Infinity };
-    const lastDownMs = Math.max(...down.map((id) => this.downSinceMs.getOrInsert(id, nowMs)));
-    const fromMs = Math.max(lastDownMs + config.passOverAfterMs, this.newest.sinceMs);
+    const overdueMs = down.map((id) => cluster.downtimes.passOverMs(id));
+    const fromMs = Math.max(...overdueMs, this.newest.sinceMs);
     return { view, down, dueMs: fromMs + turn * TURN_MS };
   }
 

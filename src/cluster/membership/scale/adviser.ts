@@ -65,6 +65,8 @@ export interface ClusterLoad {
   readonly settledSpans: number;
   /** Why the layout may not change now, whatever the load; "" if it may. */
   readonly obstacle: string;
+  /** Why no node may leave now, although one may join; "" if one may. */
+  readonly shrinkObstacle: string;
   /** The number of hints for nodes that were down. */
   readonly hints: number;
   /** The highest replication factor of any bucket. Each replica needs its own node. */
@@ -218,6 +220,7 @@ function holdOf(cluster: ClusterLoad, limits: ScaleLimits, plan: Plan): string {
   const isMore = target > nodes.length;
   const disk = fullestDisk(nodes);
   if (obstacle !== "") return obstacle;
+  if (!isMore && cluster.shrinkObstacle !== "") return cluster.shrinkObstacle;
   // Overloaded nodes cause hints too, so hints do not hold back scaling up.
   if (!isMore && cluster.hints > 0) return `${cluster.hints} writes still wait for their replicas`;
   if (!isMore && target < copies) return `${copies} replicas of a key need ${copies} nodes`;

@@ -26,6 +26,7 @@ const clusterOf = (nodes: readonly NodeLoad[], others: Partial<ClusterLoad> = {}
   nodes,
   settledSpans: SPAN_COUNT,
   obstacle: "",
+  shrinkObstacle: "",
   copies: 3,
   isMachineFull: false,
   ...others,
