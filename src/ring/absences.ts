@@ -5,13 +5,13 @@
  * that version. The absence ends when the member has really reported these steps. Progress only grows, so an absence
  * that has ended never returns through a merge.
  */
-import { DecodeError } from "../base/encoding/byte-reader.ts";
 import {
   type Field,
   ascending,
   list,
   node,
   struct,
+  trailing,
   varint,
 } from "../base/encoding/message-table.ts";
 import { LAYOUT_MEMBERS_MAX } from "./layout.ts";
@@ -35,18 +35,10 @@ const ABSENCE: Field<Absence> = struct({
 const LIST = ascending(ABSENCE, ABSENCES_MAX, ({ id }) => id);
 
 /** The last field of a message. An empty list takes no bytes, as in the states that the first releases have stored. */
-export const TRAILING_ABSENCES: Field<readonly Absence[]> = {
-  bytesMin: 0,
-  write(writer, absences) {
-    if (absences.length > 0) LIST.write(writer, absences.toSorted(byId));
-  },
-  read(reader) {
-    if (reader.remaining === 0) return [];
-    const absences = LIST.read(reader);
-    if (absences.length === 0) throw new DecodeError("Cannot read absences: the list is empty");
-    return absences;
-  },
-};
+export const TRAILING_ABSENCES: Field<readonly Absence[]> = trailing({
+  ...LIST,
+  write: (writer, absences) => LIST.write(writer, absences.toSorted(byId)),
+});
 
 function byId(a: Absence, b: Absence): number {
   return a.id < b.id ? -1 : 1;

@@ -12,6 +12,7 @@ const covers = ["cluster/repair/horizon/horizon-messages.ts"];
 const timeMs = fc.integer({ min: 0, max: 2 ** 42 });
 const node = fc.stringMatching(/^[0-9a-f]{16}$/);
 const horizon = fc.record({ writesMs: timeMs, earlierMs: timeMs });
+const skipped = fc.array(node, { maxLength: 3 });
 const maybe = <Value>(value: fc.Arbitrary<Value>) => fc.option(value, { nil: undefined });
 
 export const HORIZON_DECODERS: readonly Decoder[] = [
@@ -20,7 +21,7 @@ export const HORIZON_DECODERS: readonly Decoder[] = [
     covers,
     valid: fc
       .oneof(
-        fc.record({ kind: fc.constant("survey" as const), horizon }),
+        fc.record({ kind: fc.constant("survey" as const), horizon, skipped }),
         fc.record({ kind: fc.constant("tell" as const) }),
         fc.record({
           kind: fc.constant("repair" as const),
@@ -28,6 +29,7 @@ export const HORIZON_DECODERS: readonly Decoder[] = [
           layoutVersion: fc.nat(),
           candidateMs: timeMs,
           surveyedMs: timeMs,
+          skipped,
         }),
       )
       .map(HORIZON_QUESTION.encode),

@@ -3,11 +3,58 @@ import type { PlantedBug } from "./bugs.ts";
 
 const ROUND = "cluster/repair/horizon/horizon-round.ts";
 const KEEPER = "cluster/repair/horizon/horizon-keeper.ts";
+const SERIES = "cluster/repair/horizon/round-series.ts";
+const SKIPPED = "cluster/repair/horizon/skipped-members.ts";
 const ANSWERS = "cluster/repair/horizon/horizon-answers.ts";
 const HORIZON = "cluster/local/node/horizon.ts";
 const IMPORT = "cluster/keys/replicated/import-state.ts";
 
+function provisional(
+  name: string,
+  what: string,
+  scenario: string,
+  [file, find, replace]: readonly [string, string, string],
+): PlantedBug {
+  return { name, what, foundBy: "dead members", scenario, edits: [{ file, find, replace }] };
+}
+
 export const HORIZON_BUGS: readonly PlantedBug[] = [
+  provisional(
+    "horizon-waits-for-next-dead",
+    "The horizon stands still if each dead member is removed only after the next has died.",
+    "removalsOverlap",
+    [KEEPER, "this.#skipped.current()", "[]"],
+  ),
+  provisional(
+    "horizon-waits-for-absent",
+    "No round runs while a dead member is passed over.",
+    "removalsOverlap",
+    [ANSWERS, "skipped.includes(member)", "false"],
+  ),
+  provisional(
+    "provisional-round-counts-at-once",
+    "A round without a dead member counts before that member is removed.",
+    "deadHolderReturns",
+    [SKIPPED, "openCountOf(result) === 0", "true"],
+  ),
+  provisional(
+    "return-keeps-provisional-round",
+    "A round without a member counts at its removal, although it was back in between.",
+    "holderReturnsBeforeRemoval",
+    [SKIPPED, "hasReturned || ", ""],
+  ),
+  provisional(
+    "confirmation-skips-for-free",
+    "A result counts without the removal of a member that only its confirming survey has skipped.",
+    "holderMissesConfirmation",
+    [SERIES, "[...earlier.skips, ...skips]", "earlier.skips"],
+  ),
+  provisional(
+    "series-share-progress",
+    "A provisional round resets a member's progress in the complete one.",
+    "outagesOverlap",
+    [ANSWERS, 'skipped.length === 0 ? "complete" : "provisional"', '"complete"'],
+  ),
   {
     name: "horizon-passes-hints",
     what: "A hint does not hold back the horizon.",
@@ -61,7 +108,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     name: "horizon-unconfirmed",
     what: "A hint counts only against writes before its own date, although it may hold an older, deleted value.",
     foundBy: "horizon",
-    edits: [{ file: KEEPER, find: " && round.hintsMs > earlier.repairedMs", replace: "" }],
+    edits: [{ file: SERIES, find: " && round.hintsMs > earlier.repairedMs", replace: "" }],
   },
   {
     name: "horizon-by-leader-clock",

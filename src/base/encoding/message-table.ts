@@ -162,6 +162,20 @@ export const list = <Item>(item: Field<Item>, countMax: number): Field<readonly 
   },
 });
 
+/** A list at the end of a message. It takes no bytes if it is empty, so a reader that lacks the field accepts that. */
+export const trailing = <Item>(items: Field<readonly Item[]>): Field<readonly Item[]> => ({
+  bytesMin: 0,
+  write(writer, value) {
+    if (value.length > 0) items.write(writer, value);
+  },
+  read(reader) {
+    if (reader.remaining === 0) return [];
+    const value = items.read(reader);
+    if (value.length === 0) throw new DecodeError("Cannot read the last list: it is empty");
+    return value;
+  },
+});
+
 /** A list that is sorted by `idOf`, without duplicates. */
 export const ascending = <Item>(
   item: Field<Item>,

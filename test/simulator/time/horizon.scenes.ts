@@ -37,8 +37,12 @@ export class HorizonRun {
   readonly replicas: readonly number[];
   readonly fallbacks: readonly number[];
 
-  constructor(seed: number | string, nodes: number, flags: Flags = {}) {
-    const cluster = new SimCluster(`horizon/${seed}`, { nodes, flags: { ...FLAGS, ...flags } });
+  constructor(seed: number | string, nodes: number, flags: Flags = {}, racks = 1) {
+    const cluster = new SimCluster(`horizon/${seed}`, {
+      nodes,
+      racks,
+      flags: { ...FLAGS, ...flags },
+    });
     this.cluster = cluster.form();
     this.replicas = cluster.ownersOf("plain", KEY);
     this.fallbacks = cluster.present.filter((index) => !this.replicas.includes(index));
@@ -164,8 +168,8 @@ export function writeWithoutHint(seed: number): void {
 }
 
 /** The holder of a hint is down, and the other nodes run rounds without it. */
-export function holderIsDown(seed: number): void {
-  const run = new HorizonRun(seed, 4);
+export function holderIsDown(seed: number, flags: Flags = {}): void {
+  const run = new HorizonRun(seed, 4, flags);
   const { cluster } = run;
   const [holder, target] = [run.fallbacks[0]!, run.replicas[seed % 3]!];
   const value = run.newValue(holder);

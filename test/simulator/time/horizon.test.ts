@@ -2,10 +2,11 @@
 import { expect, test } from "bun:test";
 import type { FindingsReport } from "../../../src/administration/findings.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
+import { DEAD_MEMBER_SCENARIOS } from "./dead-members.scenes.ts";
 import { GC_DELAY_MS, HORIZON_SCENARIOS, HorizonRun, ROUNDS_MS } from "./horizon.scenes.ts";
 import { HORIZON_WAITER_SCENARIOS } from "./horizon-waiters.scenes.ts";
 
-const SCENARIOS = [...HORIZON_SCENARIOS, ...HORIZON_WAITER_SCENARIOS];
+const SCENARIOS = [...HORIZON_SCENARIOS, ...HORIZON_WAITER_SCENARIOS, ...DEAD_MEMBER_SCENARIOS];
 
 test.each(SCENARIOS.map((scenario) => [scenario.name, scenario] as const))("%s", (_, scenario) =>
   expect(() => scenario(1)).not.toThrow(),

@@ -84,7 +84,7 @@ export class Horizon {
     this.#presentMs = Math.max(this.#presentMs ?? 0, atMs);
   }
 
-  /** No round ends without a member, so a horizon that has passed its disk proves a rollback. */
+  /** No round counts without a member that stays, so a horizon that has passed its disk proves a rollback. */
   hasPassedDisk(times: HorizonTimes): boolean {
     return times.writesMs > (this.#presentMs ?? Infinity) && !this.#isAhead(times);
   }

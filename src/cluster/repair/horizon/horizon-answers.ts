@@ -17,7 +17,7 @@ import { adoptHorizon } from "./rollback-check.ts";
 
 export type PeerRepair = Pick<AntiEntropy, "pushAll">;
 
-/** The progress of this node in the latest round. A retry of the request continues it. */
+/** The progress of this node in one round. A retry of the request continues it. */
 interface Repair {
   readonly surveyedMs: number;
   /** The replicas that may still lack records. */
@@ -28,16 +28,22 @@ interface Repair {
 /**
  * The layout version under which this node takes part in a round, or 0. During a layout change, and while a member is
  * passed over, data is also on nodes that are not its replicas.
+ *
+ * @param skipped the members that the round goes on without, which have to be down
  */
-export function roundLayoutOf({ view, id, time }: LocalNode): number {
-  const isSettled = !view.isChanging && view.state.absences.size === 0;
+export function roundLayoutOf({ view, id, time }: LocalNode, skipped: readonly NodeId[]): number {
+  const isSettled =
+    !view.isChanging &&
+    view.state.absences.keys().every((member) => skipped.includes(member)) &&
+    !skipped.some((member) => view.isUp(member));
   return isSettled && view.isServing(id) && !time.trusted.isWrong ? view.layout.version : 0;
 }
 
 export class HorizonAnswers {
   readonly #node: LocalNode;
   readonly #antiEntropy: PeerRepair;
-  #repair: Repair | undefined;
+  /** The latest round of each series. */
+  readonly #repairs: Partial<Record<"complete" | "provisional", Repair>> = {};
 
   constructor(node: LocalNode, antiEntropy: PeerRepair) {
     this.#node = node;
@@ -50,31 +56,40 @@ export class HorizonAnswers {
     if (question.kind === "tell") return TELL_ANSWER.encode(this.#node.time.horizon.times);
     await adoptHorizon(this.#node, question.horizon);
     return question.kind === "survey"
-      ? SURVEY_ANSWER.encode(await this.#survey())
+      ? SURVEY_ANSWER.encode(await this.#survey(question.skipped))
       : REPAIR_ANSWER.encode(await this.#repaired(question));
   }
 
   /** A write that began before `nowMs` has ended, so each of its acknowledged copies is at a replica or in a hint. */
-  async #survey(): Promise<Surveyed> {
+  async #survey(skipped: readonly NodeId[]): Promise<Surveyed> {
     const node = this.#node;
     const nowMs = node.nowMs();
     await node.work.writes.olderEnded();
-    return { layoutVersion: roundLayoutOf(node), nowMs, oldestHint: node.data.hints.oldest() };
+    return {
+      layoutVersion: roundLayoutOf(node, skipped),
+      nowMs,
+      oldestHint: node.data.hints.oldest(),
+    };
   }
 
-  async #repaired({ layoutVersion, candidateMs, surveyedMs }: RepairRequest): Promise<Repaired> {
+  async #repaired(request: RepairRequest): Promise<Repaired> {
+    const { layoutVersion, candidateMs, surveyedMs, skipped } = request;
     const node = this.#node;
-    if (roundLayoutOf(node) !== layoutVersion) return { isDone: false, lagging: undefined };
+    const takesPart = (): boolean => roundLayoutOf(node, skipped) === layoutVersion;
+    if (!takesPart()) return { isDone: false, lagging: undefined };
     const { clock, writer } = node.data.replica;
     clock.last = Math.max(clock.last, hlcOfWallMs(candidateMs));
     await writer.saveClock();
     node.time.horizon.notePresence(candidateMs);
-    if (this.#repair?.surveyedMs !== surveyedMs)
-      this.#repair = { surveyedMs, lagging: new Set(replicaPeers(node)), pass: undefined };
-    const repair = this.#repair;
+    const series = skipped.length === 0 ? "complete" : "provisional";
+    if (this.#repairs[series]?.surveyedMs !== surveyedMs) {
+      const lagging = new Set(replicaPeers(node)).difference(new Set(skipped));
+      this.#repairs[series] = { surveyedMs, lagging, pass: undefined };
+    }
+    const repair = this.#repairs[series]!; // set above
     await (repair.pass ??= this.#push(repair.lagging).finally(() => (repair.pass = undefined)));
     const [lagging] = repair.lagging;
-    return { isDone: lagging === undefined && roundLayoutOf(node) === layoutVersion, lagging };
+    return { isDone: lagging === undefined && takesPart(), lagging };
   }
 
   async #push(lagging: Set<NodeId>): Promise<void> {

@@ -5,16 +5,21 @@
 import {
   type ValueOf,
   flag,
+  list,
   message,
   node,
   optional,
   struct,
+  trailing,
   variants,
   varint,
 } from "../../../base/encoding/message-table.ts";
+import { LAYOUT_MEMBERS_MAX } from "../../../ring/layout.ts";
 import { HORIZON_TIMES } from "../../local/node/horizon.ts";
 
 const VERSION = 1;
+/** The members that a provisional round goes on without. */
+const SKIPPED = trailing(list(node, LAYOUT_MEMBERS_MAX));
 
 const REPAIR_REQUEST = struct({
   horizon: HORIZON_TIMES,
@@ -23,12 +28,13 @@ const REPAIR_REQUEST = struct({
   candidateMs: varint,
   /** The end of the survey. It tells a retry from the request of another round. */
   surveyedMs: varint,
+  skipped: SKIPPED,
 });
 export type RepairRequest = ValueOf<typeof REPAIR_REQUEST>;
 
 const QUESTION = variants(
   {
-    survey: [1, struct({ horizon: HORIZON_TIMES })],
+    survey: [1, struct({ horizon: HORIZON_TIMES, skipped: SKIPPED })],
     repair: [2, REPAIR_REQUEST],
     tell: [3, struct({})],
   },

@@ -2,7 +2,8 @@
  * The leader's side of one round under one layout: the survey, and then the repair (docs/decisions/tombstones.md). Each
  * step asks only the members that have not finished it, so a round outlasts their outages.
  *
- * Invariant: no member begins its repair before all members have responded to the survey.
+ * Invariant: no member begins its repair before all members have responded to the survey. A provisional round
+ * treats the members that it skips as if they were removed.
  *
  * - Survey. Each member waits for its writes in flight, and reports its clock and the date of its oldest hint. The
  *   candidate is the least of these times, less an eighth of `gc-delay`, so a clock that is ahead cannot advance it. A
@@ -22,6 +23,7 @@
 import { assert } from "../../../base/assert.ts";
 import type { Message } from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
+import type { HorizonTimes } from "../../local/node/horizon.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
 import {
@@ -52,16 +54,19 @@ export class HorizonRound {
   hintTarget: NodeId | undefined;
   readonly #node: NodeParts;
   readonly #ask: AskMember;
+  readonly #skipped: readonly NodeId[];
   readonly #unsurveyed: Set<NodeId>;
   /** Each with the replica that it waits for, or with itself. */
   readonly #unrepaired = new Map<NodeId, NodeId>();
-  #surveyedMs: number | undefined;
+  /** The end of the survey, and the horizon at that time. */
+  #surveyed: { readonly surveyedMs: number; readonly earlierMs: number } | undefined;
 
-  constructor(node: NodeParts, ask: AskMember) {
+  constructor(node: NodeParts, ask: AskMember, skipped: readonly NodeId[]) {
     this.#node = node;
     this.#ask = ask;
+    this.#skipped = skipped;
     this.layoutVersion = node.view.layout.version;
-    this.#unsurveyed = new Set(node.view.planned.keys());
+    this.#unsurveyed = new Set(node.view.planned.keys()).difference(new Set(skipped));
     for (const member of this.#unsurveyed) this.#unrepaired.set(member, member);
   }
 
@@ -78,7 +83,8 @@ export class HorizonRound {
 
   /** Returns true when all members have responded. */
   async survey(): Promise<boolean> {
-    const question = { kind: "survey", horizon: this.#node.time.horizon.times } as const;
+    const horizon = this.#node.time.horizon.times;
+    const question = { kind: "survey", horizon, skipped: this.#skipped } as const;
     await forEachConcurrently(ASKED_AT_ONCE_MAX, [...this.#unsurveyed], async (member) => {
       const answer = await this.#ask(member, question, SURVEY_ANSWER);
       if (answer?.layoutVersion !== this.layoutVersion) return;
@@ -99,18 +105,20 @@ export class HorizonRound {
     this.hintTarget = oldestHint.target;
   }
 
-  /** Returns true when all replicas have all writes before the candidate. */
-  async repair(): Promise<boolean> {
+  /** Returns the candidate when all replicas have all writes before it. */
+  async repair(): Promise<HorizonTimes | undefined> {
     assert(this.#unsurveyed.size === 0, "the repair begins after the survey");
     const { layoutVersion, candidateMs } = this;
-    const surveyedMs = (this.#surveyedMs ??= this.#node.nowMs());
     const horizon = this.#node.time.horizon.times;
-    const question = { kind: "repair", horizon, layoutVersion, candidateMs, surveyedMs } as const;
+    this.#surveyed ??= { surveyedMs: this.#node.nowMs(), earlierMs: horizon.writesMs };
+    const { surveyedMs, earlierMs } = this.#surveyed;
+    const request = { horizon, layoutVersion, candidateMs, surveyedMs, skipped: this.#skipped };
+    const question = { kind: "repair", ...request } as const;
     await forEachConcurrently(ASKED_AT_ONCE_MAX, [...this.#unrepaired.keys()], async (member) => {
       const answer = await this.#ask(member, question, REPAIR_ANSWER);
       if (answer?.isDone === true) this.#unrepaired.delete(member);
       else this.#unrepaired.set(member, answer?.lagging ?? member);
     });
-    return this.#unrepaired.size === 0;
+    return this.#unrepaired.size === 0 ? { writesMs: candidateMs, earlierMs } : undefined;
   }
 }

@@ -2,8 +2,8 @@
  * Finds a disk that was rolled back in place, by the horizon (docs/decisions/tombstones.md). Such a disk looks like one
  * that was merely switched off, and other nodes can report its rollback only if the node has restarted in between.
  *
- * Invariant: no round ends without every member, so the horizon never passes the last time that a member's disk knows.
- * A node vouches for no old value between its start and the answer of this check.
+ * Invariant: no round counts without every member that stays, so the horizon never passes the last time that a
+ * member's disk knows. A node vouches for no old value between its start and the answer of this check.
  *
  * A starting node asks up to four members for their horizons until one answers, and rebuilds if one has passed its
  * disk. Such a disk may hold keys whose tombstones are collected.
