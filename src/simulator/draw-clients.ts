@@ -40,7 +40,11 @@ function drawWorkload(prng: Prng, outline: Outline, { changes, faults }: Disturb
   const { isLong, options } = outline;
   // A run without faults allows no failure, and a write to all replicas may fail at the end of a layout change.
   const hasCopies = faults.length > 0 && (isLong || options.clients === undefined);
-  const copies = hasCopies ? drawOtherCopies(prng.fork("copies"), outline.nodes, changes) : [];
+  // Other replication factors would block the removals.
+  const copies =
+    hasCopies && outline.ending !== "always down"
+      ? drawOtherCopies(prng.fork("copies"), outline.nodes, changes)
+      : [];
   return {
     ...DEFAULT_WORKLOAD,
     buckets: [...BUCKETS, ...copies],

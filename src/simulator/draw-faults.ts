@@ -106,8 +106,9 @@ export function drawFaults(prng: Prng, outline: Outline): Fault[] {
     timedChance: collectsTombstones ? 0.1 : 0.5,
     triggeredMax: isLong ? 4 : 8,
   };
+  const drawLong = outline.ending === "always down" ? drawRelay : drawLongFaults;
   const timed = [
-    ...(isLong ? drawLongFaults(prng.fork("long"), draws) : []),
+    ...(isLong ? drawLong(prng.fork("long"), draws) : []),
     ...FAULT_KINDS.flatMap((kind) =>
       LONG_KINDS.includes(kind) ? [] : drawTimed(kind, prng.fork(kind), draws),
     ),
@@ -155,6 +156,20 @@ function drawLongFaults(prng: Prng, draws: FaultDraws): Fault[] {
     const count = kind === "long partition" ? own.between(1, Math.max(1, draws.nodes >> 1)) : 1;
     return [{ ...fault, when, forMs, nodes: order.slice(0, count) }];
   });
+}
+
+/** One node after the other is down for the whole run. Each returns only when the next has died. */
+function drawRelay(prng: Prng, { nodes, durationMs }: FaultDraws): Fault[] {
+  const turnMs = 2 * GC_DELAY_MS;
+  return shuffle(prng, nodes)
+    .slice(0, Math.ceil(durationMs / turnMs))
+    .map((node, turn) => ({
+      kind: "long outage",
+      when: { atMs: turn * turnMs },
+      forMs: turnMs + prng.between(FOR_MS_MIN, GC_DELAY_MS / 2),
+      nodes: [node],
+      chance: `${prng.u32()}`,
+    }));
 }
 
 function drawRareSync(prng: Prng, draws: FaultDraws): Fault[] {

@@ -5,6 +5,8 @@
  *   changing   three to five nodes with joins, departures and lost disks; tombstones are collected after seconds
  *   long       outages of several times gc-delay and wrong clocks, with a fixed or a changing layout
  *   gray       a fixed layout and only gray failures, so the ordinary keys have to make progress
+ *
+ * A long run with the ending "always down" has nine nodes, of which one is down at every moment.
  */
 import type { Prng } from "../base/prng.ts";
 import type { Flags } from "./cluster-config.ts";
@@ -68,7 +70,11 @@ export interface Outline {
 export const GC_DELAY_MS = 7000;
 /** The longest outage, and some time before and after it. */
 const LONG_RUN_MS = 4 * GC_DELAY_MS;
-const ENDINGS = ["faulty host", "cut-off host", "full disks"] as const;
+const ENDINGS = ["faulty host", "cut-off host", "full disks", "always down"] as const;
+/** Such a run costs about three others. */
+const ALWAYS_DOWN_CHANCE = 0.06;
+/** The fewest hosts of which two are removed at once. */
+const ALWAYS_DOWN: DrawOptions = { nodes: 9, racks: 3, isLong: true, changes: [] };
 const OTHER_ENDING_CHANCE = 0.28;
 const LONG_CHANCE = 0.25;
 /** The other endings have a fixed layout, so half of all runs change it. */
@@ -123,8 +129,10 @@ export function drawOutline(prng: Prng, given: DrawOptions): Outline {
 function drawEnding(prng: Prng, options: DrawOptions): Pick<Outline, "ending" | "options"> {
   const { features: _features, distanceMs: _distanceMs, ...binding } = options;
   const isOpen = Object.values(binding).every((option) => option === undefined);
+  if (isOpen && prng.fork("always down").chance(ALWAYS_DOWN_CHANCE))
+    return { ending: "always down", options: { ...options, ...ALWAYS_DOWN } };
   if (!isOpen || !prng.chance(OTHER_ENDING_CHANCE)) return { ending: "faulty host", options };
-  const ending = prng.pick(ENDINGS.slice(1));
+  const ending = prng.pick(ENDINGS.slice(1, 3));
   const needed =
     ending === "full disks"
       ? { nodes: 3, isLong: true }

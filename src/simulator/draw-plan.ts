@@ -12,6 +12,7 @@ import {
   AFTER_FULL_DISKS,
   type Change,
   type ChangeKind,
+  DEAD_FATES,
   FIREWALL_RULES,
   type FeatureName,
   LOSING_CHANGES,
@@ -51,6 +52,11 @@ const SMALL_TABLE_KNOBS: Flags = { tableBytes: "16KiB", levelBaseBytes: "64KiB" 
 const SMALL_FILES_CHANCE = 0.4;
 /** Longer than any fault before the last part. */
 const REMOVE_DEAD_AFTER = "40s";
+const ALWAYS_DOWN_KNOBS: Flags = {
+  removeDeadAfterMs: REMOVE_DEAD_AFTER,
+  passOverAfterMs: "2s",
+  partitions: "16",
+};
 
 export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan {
   const prng = new Prng(`plan/${seed}`);
@@ -62,6 +68,7 @@ export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan
     drawCounter(prng.fork(`counting/${i}`), `count${i + 1}`, durationMs),
   );
   const [far, older] = [prng.fork("distance"), prng.fork("older")];
+  const isAlwaysDown = outline.ending === "always down";
   const isFar = faults.length > 0 && far.chance(FAR_CHANCE);
   const distanceMs = options.distanceMs ?? (isFar ? far.pick(DISTANCES_MS) : undefined);
   return {
@@ -74,10 +81,12 @@ export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan
     ...(nodesPerHost > 1 && { nodesPerHost }),
     ...(distanceMs !== undefined && { distanceMs }),
     ...(prng.fork("key").chance(KEY_CHANCE) && { hasKey: true }),
-    ...(older.chance(OLDER_NODE_CHANCE) && {
-      olderNodes: [older.below(nodes)],
-    }),
-    downAtOnceMax: prng.fork("down").pick([1, 1, 2]),
+    // Several hosts are removed at once only after an upgrade.
+    ...(older.chance(OLDER_NODE_CHANCE) &&
+      !isAlwaysDown && {
+        olderNodes: [older.below(nodes)],
+      }),
+    downAtOnceMax: prng.fork("down").pick(isAlwaysDown ? [2, 3] : [1, 1, 2]),
     knobs: drawKnobs(prng.fork("knobs"), outline, changes),
     ...(features !== undefined && drawWorkloads(prng.fork("workloads"), features)),
     ...drawClients(prng, outline, { changes, faults }),
@@ -164,6 +173,7 @@ function drawKnobs(prng: Prng, outline: Outline, changes: readonly Change[]): Fl
     ...(hasSmallFiles && { ...SMALL_TABLE_KNOBS, blobValueBytes: "1KiB" }),
     ...(ending === "full disks" && { ...SMALL_TABLE_KNOBS, diskReserveBytes: "256KiB" }),
     ...(ending === "cut-off host" && { removeDeadAfterMs: REMOVE_DEAD_AFTER }),
+    ...(ending === "always down" && ALWAYS_DOWN_KNOBS),
     ...outline.options.knobs,
   };
 }
@@ -171,9 +181,11 @@ function drawKnobs(prng: Prng, outline: Outline, changes: readonly Change[]): Fl
 function drawLastPart(
   prng: Prng,
   { ending, nodes, features, hasFewHosts, options }: Outline,
-): Pick<Plan, "faultyHost" | "cutOffHost" | "fullDisks"> {
+): Pick<Plan, "faultyHost" | "cutOffHost" | "fullDisks" | "alwaysDown"> {
   const node = prng.below(nodes);
   if (ending === "cut-off host") return { cutOffHost: node };
+  if (ending === "always down")
+    return { alwaysDown: { node, turns: [prng.pick(DEAD_FATES), "removed", "removed"] } };
   if (ending === "full disks") {
     const valueBytes = prng.pick(VALUE_BYTES.slice(0, 2));
     return { fullDisks: { node, valueBytes, after: prng.pick(AFTER_FULL_DISKS) } };

@@ -316,6 +316,16 @@ const fullDisksSchema = z.strictObject({
   after: z.enum(AFTER_FULL_DISKS),
 });
 
+export const DEAD_FATES = ["removed", "returns"] as const;
+
+/** Another last part (`always-down.ts`). */
+const alwaysDownSchema = z.strictObject({
+  /** The hosts of this node's rack fail. */
+  node: count,
+  /** What becomes of each dead node after the next one has died. */
+  turns: z.array(z.enum(DEAD_FATES)),
+});
+
 /** These are drawn from the stream of the workloads, so another name here would change the plan of every seed. */
 export const WORKLOAD_BOUND_NAMES = [
   "deletionPageKeys",
@@ -392,6 +402,7 @@ export const planSchema = z.strictObject({
   /** Another last part: the host of this node is cut off until it is removed (`cut-off-host.ts`). */
   cutOffHost: count.optional(),
   fullDisks: fullDisksSchema.optional(),
+  alwaysDown: alwaysDownSchema.optional(),
 });
 
 export type Plan = Readonly<z.infer<typeof planSchema>>;
@@ -404,6 +415,7 @@ export type Step = PlannedClient["steps"][number];
 export type Fault = Plan["faults"][number];
 export type FaultyHost = z.infer<typeof faultyHostSchema>;
 export type FullDisks = z.infer<typeof fullDisksSchema>;
+export type AlwaysDown = z.infer<typeof alwaysDownSchema>;
 export type Outage = z.infer<typeof outageSchema>;
 export type Change = Plan["changes"][number];
 

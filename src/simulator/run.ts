@@ -3,13 +3,14 @@
  * run is checked from outside by each workload, and from inside by the contents of the disks.
  *
  *   form -> buckets -> workloads, changes, faults -> heal -> rest, replicas and trees equal, nothing dead left -> each
- *     workload's check -> idle and lean nodes -> one faulty host, a host that is cut off, or full disks
+ *     workload's check -> idle and lean nodes -> a faulty host, a cut-off host, full disks, or one death after another
  *
  * A run reports violations and never throws for them. A cluster that does not quiesce, a node that exits by itself and
  * a forbidden response are violations like any other.
  */
 import { messageOf } from "../base/errors.ts";
 import { History, type Violation } from "../checkers/history.ts";
+import { checkAlwaysDown } from "./always-down.ts";
 import { checkConverged, checkIdle, checkLean, checkWhole } from "./at-rest.ts";
 import { BrokenRun } from "./broken-run.ts";
 import type { SimCluster } from "./cluster.ts";
@@ -110,7 +111,8 @@ class Run {
   /** Each of these leaves the cluster faulty, so a run has only one. */
   #lastPart(): Violation[] {
     const { cluster, plan } = this.#stage;
-    const { faultyHost, cutOffHost, fullDisks } = plan;
+    const { faultyHost, cutOffHost, fullDisks, alwaysDown } = plan;
+    if (alwaysDown !== undefined) return checkAlwaysDown(cluster, alwaysDown);
     if (fullDisks !== undefined) return checkFullDisks(cluster, fullDisks);
     if (cutOffHost !== undefined) return checkCutOffHost(cluster, [cutOffHost]);
     return faultyHost === undefined ? [] : checkBesideFaultyHost(cluster, faultyHost);

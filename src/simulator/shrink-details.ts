@@ -41,6 +41,7 @@ export function plainPlaces(plan: Plan): readonly PlainPlace[] {
     "faultyHost",
     "cutOffHost",
     "fullDisks",
+    "alwaysDown",
     "hasKey",
     "distanceMs",
     "nodesPerHost",

@@ -88,10 +88,16 @@ function shapeLines({
   faultyHost,
   cutOffHost,
   fullDisks,
+  alwaysDown,
 }: Plan): string[] {
   const lines = nodesPerHost > 1 ? [`${nodesPerHost} nodes on each host`] : [];
   if (distanceMs !== undefined) lines.push(`the nodes are ${distanceMs} ms apart`);
   if (hasKey === true) lines.push("with a cluster key");
+  if (alwaysDown !== undefined)
+    return [
+      ...lines,
+      `at the end, the hosts in the rack of node ${alwaysDown.node + 1} fail one after the other`,
+    ];
   if (fullDisks !== undefined)
     return [
       ...lines,

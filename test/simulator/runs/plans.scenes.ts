@@ -37,6 +37,7 @@ function violationsOf(plan: Plan, words: number): string {
 
 export const ENDINGS: Scenarios = {
   "a host is cut off": plansWith(({ cutOffHost }) => cutOffHost !== undefined),
+  "some member is always down": plansWith(({ alwaysDown }) => alwaysDown !== undefined),
   "values expire on full disks": plansWith(({ fullDisks }) => fullDisks?.after === "expiry"),
 };
 

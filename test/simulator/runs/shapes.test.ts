@@ -59,12 +59,20 @@ test("a cluster that may have only two hosts gets no wrong clock and no faulty h
 
 test("the seeds draw every ending and large values, and a saved plan keeps them", () => {
   const plans = SEEDS.map((seed) => drawPlan(seed, { features: ["keys"] }));
-  const endings = plans.flatMap(({ fullDisks, faultyHost, cutOffHost }) => [
+  const endings = plans.flatMap(({ fullDisks, faultyHost, cutOffHost, alwaysDown }) => [
+    ...(alwaysDown ? ["down"] : []),
     ...(fullDisks ? [fullDisks.after] : []),
     ...(faultyHost ? ["faulty"] : []),
     ...(cutOffHost === undefined ? [] : ["cut off"]),
   ]);
-  expect([...new Set(endings)].sort()).toEqual(["cut off", "expiry", "faulty", "pause", "restart"]);
+  expect([...new Set(endings)].sort()).toEqual([
+    "cut off",
+    "down",
+    "expiry",
+    "faulty",
+    "pause",
+    "restart",
+  ]);
   const sizes = plans.flatMap(({ clients }) => clients[0]!.steps.map(({ bytes }) => bytes));
   expect(Math.max(...sizes)).toBe(20_000);
   for (const plan of plans.slice(0, 10)) expect(readPlan(writePlan(plan))).toEqual(plan);
