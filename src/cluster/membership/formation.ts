@@ -57,6 +57,13 @@ const ASK_EVERY_MS = 200;
 const PAUSE_PER_ROUND = 4;
 const PAUSE_MS_MAX = 2000;
 const ASK_TIMEOUT_MS = 1000;
+/**
+ * Many nodes that join a few cost those far more than a first layout of all. A slow founder therefore waits until no
+ * further node has asked for a multiple of the time of its round. Both that silence and the whole wait have a limit.
+ */
+const SILENCE_PER_ROUND = 20;
+const SILENCE_MS_MAX = 5000;
+const GATHER_MS_MAX = 60_000;
 /** How often a waiting node logs that it waits: with the same reason, and with another one. */
 const LOG_EVERY_ROUNDS = 50;
 const LOG_CHANGE_ROUNDS = 5;
@@ -79,6 +86,9 @@ export class Formation {
   private readonly waiting = new Map<string, LayoutMember>();
   private readonly claim: FoundingClaim;
   private isFirstSeed: boolean;
+  /** When the last of `waiting` first asked. */
+  #arrivedMs = -Infinity;
+  #gathersUntilMs: number | undefined;
 
   /** @param directory has generated the id, secret and number of partitions for a cluster that this node founds */
   constructor(config: NodeConfig, directory: NodeDirectory, peers: PeerClient) {
@@ -113,6 +123,7 @@ export class Formation {
 
   /** Only a layout decides between two nodes with one name. Fresh nodes that refused each other would both exit. */
   private asFresh({ member, isClaiming }: JoinRequest): ClaimAnswer["of"] {
+    if (!this.waiting.has(member.id)) this.#arrivedMs = this.peers.options.clock.monoMs();
     if (this.waiting.size < LAYOUT_MEMBERS_MAX) this.waiting.set(member.id, member);
     if (isClaiming !== undefined) this.claim.noteRival(member);
     return { kind: "fresh", member: this.config.self };
@@ -151,6 +162,7 @@ export class Formation {
   ): Promise<FormedCluster | { readonly answered: number; readonly reason: string }> {
     const { claim, config } = this;
     const { seeds, self } = config;
+    const startMs = this.peers.options.clock.monoMs();
     const asked = this.isFirstSeed ? seeds : seedsInRound(seeds, self.id, round);
     const rivals = this.isFirstSeed ? claim.rivals : [];
     const [answers, ofRivals] = await Promise.all([
@@ -168,7 +180,7 @@ export class Formation {
     const [first] = answers;
     if (typeof first === "object") this.isFirstSeed = first.id === self.id;
     const obstacle =
-      missing ?? startingMemberIn(heard) ?? (await this.obstacleBeside(fresh, round));
+      missing ?? startingMemberIn(heard) ?? (await this.obstacleBeside(fresh, round)) ?? this.#gathering(startMs);
     if (obstacle !== undefined) {
       claim.isClaiming = false;
       return { answered, reason: obstacle };
@@ -181,6 +193,15 @@ export class Formation {
       answered,
       reason: "this node, or another that is its own first seed, is about to found",
     };
+  }
+
+  /** @param roundMs when the round began, in which all seeds have responded */
+  #gathering(roundMs: number): string | undefined {
+    const nowMs = this.peers.options.clock.monoMs();
+    this.#gathersUntilMs ??= nowMs + GATHER_MS_MAX;
+    const silenceMs = Math.min(SILENCE_MS_MAX, SILENCE_PER_ROUND * (nowMs - roundMs));
+    const untilMs = Math.min(this.#gathersUntilMs, this.#arrivedMs + silenceMs);
+    return nowMs < untilMs ? "further nodes are still arriving" : undefined;
   }
 
   /** Why this node cannot found a cluster with these seeds, which have all responded. */

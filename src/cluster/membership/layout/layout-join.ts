@@ -40,6 +40,9 @@ const DEFERRALS_MAX = 3;
 /** An estimate asks every node. While it refuses the same joins, the pause before the next one doubles up to this. */
 const REFUSAL_PAUSE_MS_MAX = 60_000;
 const ASK_EVERY_MS = 1000;
+/** Many nodes may be asking a few, so each pauses for a multiple of the time that its request has taken. */
+const PAUSE_PER_REQUEST = 4;
+const PAUSE_MS_MAX = 8000;
 const ASK_TIMEOUT_MS = 3000;
 /** A node whose join waits logs the reason this often. */
 const WARN_EVERY_MS = 30_000;
@@ -103,6 +106,7 @@ export class LayoutJoin {
     // A removed node does not ask to join again.
     if (this.isStopped || view.isMember || this.layouts.isRemoved(id)) return;
     const node = this.memberToAsk(attempt);
+    const startMs = clock.monoMs();
     try {
       this.expectNoNewNamesake();
       if (node !== undefined) await this.askOne(node);
@@ -113,7 +117,9 @@ export class LayoutJoin {
       }
       this.logWait(node, thrown);
     }
-    if (!this.isStopped) this.asking = clock.after(ASK_EVERY_MS, () => void this.ask(attempt + 1));
+    if (this.isStopped) return;
+    const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_PER_REQUEST * (clock.monoMs() - startMs));
+    this.asking = clock.after(Math.max(ASK_EVERY_MS, pauseMs), () => void this.ask(attempt + 1));
   }
 
   private memberToAsk(attempt: number): NodeId | undefined {

@@ -9,7 +9,7 @@
  * difference.
  */
 import { HutchError } from "../../../base/errors.ts";
-import type { NodeId } from "../../../gossip/member.ts";
+import { type NodeId, SMALL_CLUSTER_MAX } from "../../../gossip/member.ts";
 import type { LayoutState } from "../../../ring/layout-state.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
@@ -81,7 +81,8 @@ export class LayoutSpread {
   async differs(other: NodeId): Promise<void> {
     const { view, clock, config } = this.node;
     // Within a phase all states differ, because each node knows only its own step.
-    const isExpected = view.isChanging && isLarge(view.state);
+    // So do they while many joins are being staged.
+    const isExpected = (view.isChanging && isLarge(view.state)) || view.state.staged.size > SMALL_CLUSTER_MAX;
     const dueMs = this.comparedMs + COMPARE_EVERY_INTERVALS * config.gossipIntervalMs;
     if (this.asked.has(other) || (isExpected && clock.monoMs() < dueMs)) return;
     this.comparedMs = clock.monoMs();
