@@ -59,7 +59,7 @@ const PAUSE_MS_MAX = 2000;
 const ASK_TIMEOUT_MS = 1000;
 /**
  * Many nodes that join a few cost those far more than a first layout of all. A slow founder therefore waits until no
- * further node has asked for a multiple of the time of its round. Both that silence and the whole wait have a limit.
+ * further node has asked for a multiple of its slowest round. Both that silence and the whole wait have a limit.
  */
 const SILENCE_PER_ROUND = 20;
 const SILENCE_MS_MAX = 5000;
@@ -89,6 +89,7 @@ export class Formation {
   /** When the last of `waiting` first asked. */
   #arrivedMs = -Infinity;
   #gathersUntilMs: number | undefined;
+  #slowestRoundMs = 0;
 
   /** @param directory has generated the id, secret and number of partitions for a cluster that this node founds */
   constructor(config: NodeConfig, directory: NodeDirectory, peers: PeerClient) {
@@ -199,7 +200,8 @@ export class Formation {
   #gathering(roundMs: number): string | undefined {
     const nowMs = this.peers.options.clock.monoMs();
     this.#gathersUntilMs ??= nowMs + GATHER_MS_MAX;
-    const silenceMs = Math.min(SILENCE_MS_MAX, SILENCE_PER_ROUND * (nowMs - roundMs));
+    this.#slowestRoundMs = Math.max(this.#slowestRoundMs, nowMs - roundMs);
+    const silenceMs = Math.min(SILENCE_MS_MAX, SILENCE_PER_ROUND * this.#slowestRoundMs);
     const untilMs = Math.min(this.#gathersUntilMs, this.#arrivedMs + silenceMs);
     return nowMs < untilMs ? "further nodes are still arriving" : undefined;
   }
