@@ -419,12 +419,17 @@ export class SimCluster {
     );
   }
 
-  waitFor(what: string, isSo: () => boolean, limitMs: number): void {
+  waitFor(
+    what: string,
+    isSo: () => boolean,
+    limitMs: number,
+    stepMs: number = LOOK_EVERY_MS,
+  ): void {
     const endMs = this.nowMs + limitMs;
     while (!isSo()) {
       if (this.isFailed) throw this.broken("a node ended", this.failures.join("; "));
       if (this.nowMs > endMs) throw this.broken(what, `not within ${limitMs} ms`);
-      this.world.run(LOOK_EVERY_MS);
+      this.world.run(stepMs);
     }
   }
 

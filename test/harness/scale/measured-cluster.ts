@@ -1,4 +1,5 @@
 /** A simulated cluster of whole nodes with the default timings, and the cost of each thing that happens in it. */
+import { heapSize } from "bun:jsc";
 import { partitionOfKey } from "../../../src/client/transport/key-partition.ts";
 import type { Flags, SimClusterOptions } from "../../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
@@ -16,6 +17,14 @@ const BUCKET = "bench";
 const VALUE = "v".repeat(100);
 /** The last replica responds after the client has its response. */
 const LAST_RESPONSE_MS = 20;
+/** The runtime lets a heap double between full collections. Above this size, it may grow by `HEAP_GROWTH_MAX`. */
+const LARGE_HEAP_BYTES = 2 * 1024 ** 3;
+const HEAP_GROWTH_MAX = 1.4;
+/** Measuring a heap takes time in proportion to its size. */
+const MEASURE_EVERY_CPU_MS = 3000;
+/** A larger cluster allocates gigabytes within one usual step of a wait. */
+const LARGE_CLUSTER_NODES = 150;
+const LARGE_CLUSTER_STEP_MS = 10;
 
 /** Ten partitions for each node, as the manual recommends, rounded up to a power of two. */
 export function partitionsFor(nodes: number): number {
@@ -42,6 +51,8 @@ export function isAtRest(cluster: SimCluster, index: number): boolean {
 export class MeasuredCluster {
   readonly cluster: SimCluster;
   readonly traffic = new Traffic();
+  private collectAtBytes = LARGE_HEAP_BYTES;
+  private measureAtCpuMs = 0;
 
   constructor(nodes: number, partitions = partitionsFor(nodes), more: SimClusterOptions = {}) {
     const flags = { ...flagsFor(partitions), ...more.flags };
@@ -101,7 +112,20 @@ export class MeasuredCluster {
 
   private waitForRest(what: string): void {
     const { cluster } = this;
-    cluster.waitFor(what, () => cluster.present.every((i) => isAtRest(cluster, i)), CHANGE_MS_MAX);
+    const areAtRest = (): boolean => {
+      this.collectLargeHeap();
+      return cluster.present.every((index) => isAtRest(cluster, index));
+    };
+    const stepMs = cluster.present.length > LARGE_CLUSTER_NODES ? LARGE_CLUSTER_STEP_MS : undefined;
+    cluster.waitFor(what, areAtRest, CHANGE_MS_MAX, stepMs);
+  }
+
+  private collectLargeHeap(): void {
+    if (cpuMs() < this.measureAtCpuMs) return;
+    this.measureAtCpuMs = cpuMs() + MEASURE_EVERY_CPU_MS;
+    if (heapSize() < this.collectAtBytes) return;
+    Bun.gc(true);
+    this.collectAtBytes = Math.max(LARGE_HEAP_BYTES, HEAP_GROWTH_MAX * heapSize());
   }
 
   private measure(work: () => void): Cost {
