@@ -13,6 +13,13 @@ export const SLOW_STARTS: readonly PlantedBug[] = [
     "return 1 + Math.floor(this.#stallPoints);",
     "return 1;",
   ),
+  foundIn("aSlowFounderWaitsForArrivingNodes")(
+    "founder-does-not-gather",
+    "A slow first seed founds at once, and all further nodes have to join a few.",
+    "cluster/membership/formation",
+    "const SILENCE_MS_MAX = 5000;",
+    "const SILENCE_MS_MAX = 0;",
+  ),
   foundIn("slowNodesFindADeath")(
     "patience-without-bound",
     "A node that stays slow never declares a dead one down.",

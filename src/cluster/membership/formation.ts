@@ -181,7 +181,10 @@ export class Formation {
     const [first] = answers;
     if (typeof first === "object") this.isFirstSeed = first.id === self.id;
     const obstacle =
-      missing ?? startingMemberIn(heard) ?? (await this.obstacleBeside(fresh, round)) ?? this.#gathering(startMs);
+      missing ??
+      startingMemberIn(heard) ??
+      (await this.obstacleBeside(fresh, round)) ??
+      this.#gathering(startMs);
     if (obstacle !== undefined) {
       claim.isClaiming = false;
       return { answered, reason: obstacle };

@@ -118,7 +118,21 @@ export function eachNodeDialsAFewMembersOfItsOwnFirst(seed: number): void {
   expect(new Set(firsts).size).toBe(NODES);
 }
 
+export function aSlowFounderWaitsForArrivingNodes(seed: number): void {
+  const seeds = ["127.0.0.1:7101", "127.0.0.1:7102"];
+  const cluster = new SimCluster(`slow start/${seed}`, { nodes: 6, seeds });
+  cluster.world.network.disturb({ delayMs: 50 });
+  for (const index of cluster.present) {
+    cluster.start(index);
+    cluster.world.run(2000);
+  }
+  cluster.form();
+  const { version, members } = cluster.clusterOf(0).local.view.layout;
+  expect([version, members.length]).toEqual([1, 6]);
+}
+
 export const SLOW_START = [
+  aSlowFounderWaitsForArrivingNodes,
   slowNodesGiveNoVerdict,
   slowNodesFindADeath,
   aPauseOfAllOpensNoLink,

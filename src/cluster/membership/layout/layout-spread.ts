@@ -82,7 +82,8 @@ export class LayoutSpread {
     const { view, clock, config } = this.node;
     // Within a phase all states differ, because each node knows only its own step.
     // So do they while many joins are being staged.
-    const isExpected = (view.isChanging && isLarge(view.state)) || view.state.staged.size > SMALL_CLUSTER_MAX;
+    const isExpected =
+      (view.isChanging && isLarge(view.state)) || view.state.staged.size > SMALL_CLUSTER_MAX;
     const dueMs = this.comparedMs + COMPARE_EVERY_INTERVALS * config.gossipIntervalMs;
     if (this.asked.has(other) || (isExpected && clock.monoMs() < dueMs)) return;
     this.comparedMs = clock.monoMs();
