@@ -1,6 +1,6 @@
 /** Layout changes that end although a write is missing from the new replicas. */
 import type { PlantedBug } from "./bugs.ts";
-import { bugsFoundBy } from "./one-edit.ts";
+import { bugOfTest, bugsFoundBy } from "./one-edit.ts";
 
 const bug = bugsFoundBy("handover gaps", "cluster/");
 const SENDER = "repair/handoff/hint-sender";
@@ -8,6 +8,15 @@ const ATTEMPTS = "membership/layout/hand-over-attempts";
 const MANAGER = "membership/layout/layout-manager";
 
 export const HANDOVER_GAP_BUGS: readonly PlantedBug[] = [
+  bugOfTest(
+    "returning-member-awaits-dead-one",
+    "A member stays absent while it holds a hint for a dead one, whose removal it thus blocks.",
+    [
+      "simulator/layout/absent.test.ts",
+      "an absence ends although the member holds hints for a dead one",
+    ],
+    ["cluster/membership/layout/stranded-records", "view.isChanging ? [] : view.down", "[]"],
+  ),
   bug(
     "absent-member-waits-for-founder",
     "A returning member confirms only a layout that all have synced, while they wait for its handover.",

@@ -241,7 +241,7 @@ const MOVING: readonly PlantedBug[] = [
     "Shipping begins only when the hints are delivered.",
     HANDOVER,
     "const isShipped = await",
-    "const isShipped = (await this.areHintsDelivered()) && await",
+    "const isShipped = (await this.areHintsDelivered(new Set())) && await",
   ),
   moving(
     "shipping does not wait for hints, and the handover does",

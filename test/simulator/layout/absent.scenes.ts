@@ -115,6 +115,25 @@ function cutOffMember(seed: number, hasHorizon: boolean): void {
   }
 }
 
+/** A member returns with hints for one that has died meanwhile, and that no change passes over. */
+export function returnBesideDead(seed: number): void {
+  const flags = { passOverAfterMs: "1s", repairIntervalMs: "1h" };
+  const cluster = new SimCluster(`return beside dead/${seed}`, { nodes: 4, flags }).form();
+  const [away, near, dead] = [0, 1, 2];
+  cut(cluster, [away]);
+  cluster.world.run(4000);
+  for (const key of KEYS) expectStatus(write(cluster, away, key, "ONE"), 204, key);
+  joinWithout(cluster, away);
+  cluster.crash(dead);
+  cluster.world.run(4000);
+  cluster.heal();
+  const hasEnded = (): boolean => cluster.clusterOf(near).layouts.current.absences.size === 0;
+  cluster.waitFor("the absence ends", hasEnded, CHANGE_MS_MAX);
+  cluster.restart(dead);
+  cluster.quiesce();
+  for (const key of KEYS) expectStatus(read(cluster, near, key, "ALL"), 200, key);
+}
+
 /** Adds one node for each of `joining`, and waits until the change has completed on all nodes but `away`. */
 export function joinWithout(
   cluster: SimCluster,

@@ -4,11 +4,18 @@ import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { Nemesis } from "../../../src/simulator/nemesis.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
 import { changeOf } from "../../support/models/arbitrary-plan.ts";
-import { drawOutagePlan, runAbsentScenarios, runStaleDeletion } from "./absent.scenes.ts";
+import {
+  drawOutagePlan,
+  returnBesideDead,
+  runAbsentScenarios,
+  runStaleDeletion,
+} from "./absent.scenes.ts";
 
 test("a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing", () => {
   expect(runAbsentScenarios(1)).toBe("");
 });
+
+test("an absence ends although the member holds hints for a dead one", () => returnBesideDead(1));
 
 test("a layout change completes while a member is away, and all checkers hold", () => {
   const plan = drawOutagePlan(4);

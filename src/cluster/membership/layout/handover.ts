@@ -96,8 +96,9 @@ export class Handover {
     if (this.shipments.version !== version) this.begin(version);
     const mayContinue = (): boolean => isWanted() && !this.isStopped;
     const isShipped = await this.shipments.run(this.plan(), mayContinue);
-    if (!isShipped || !this.isServing || !(await this.areHintsDelivered())) return false;
-    if (!(await this.stranded.copyHintsForAbsent(mayContinue))) return false;
+    const unawaited = this.stranded.unawaitedTargets();
+    if (!isShipped || !this.isServing || !(await this.areHintsDelivered(unawaited))) return false;
+    if (!(await this.stranded.copyHintsFor(unawaited, mayContinue))) return false;
     if (!(await this.stranded.pushFormerReplicas(mayContinue))) return false;
     const pushes = this.plan();
     this.node.cluster.owedPartitions.clear();
@@ -107,7 +108,7 @@ export class Handover {
       const open = pushes.filter((push) => push.isFirst === isFirst);
       if (!(await this.pushAll(open, mayContinue))) return false;
     }
-    return this.areHintsDelivered();
+    return this.areHintsDelivered(unawaited);
   }
 
   /** Repeats the pushes on which reads have relied since `run`. Returns false if this must be retried. */
@@ -143,10 +144,8 @@ export class Handover {
    * Covers the hints that existed when the handover began. Later writes also have a quorum among the new
    * replicas or their fallback nodes, because all nodes had acknowledged the layout.
    */
-  private async areHintsDelivered(): Promise<boolean> {
-    const { view } = this.node;
-    const { hints } = this.node.data;
-    return !(await hints.holdsUpTo(this.hintsUpToMs, view.state.absences));
+  private async areHintsDelivered(unawaited: ReadonlySet<NodeId>): Promise<boolean> {
+    return !(await this.node.data.hints.holdsUpTo(this.hintsUpToMs, unawaited));
   }
 
   private plan(): Push[] {

@@ -1,7 +1,7 @@
 /**
  * Sends records that an absence or a leave has stranded to the current replicas of their keys (passed over):
  *
- *   copyHintsForAbsent   hints that cannot be delivered, because their target is absent
+ *   copyHintsFor         hints that cannot be delivered, because their target is absent or down
  *   copyLastHints        the last hints of a node that leaves
  *   pushFormerReplicas   the records that a returning member no longer replicates
  *
@@ -41,10 +41,18 @@ export class StrandedRecords {
     this.waitLog = new MinuteLog(node.logger, "leave_waits_for_hints");
   }
 
+  /**
+   * The targets whose hints a handover does not wait for. A member that returns after the change has ended does not
+   * wait for one that is down either, because no vote would pass over that one.
+   */
+  unawaitedTargets(): ReadonlySet<NodeId> {
+    const { view } = this.node;
+    return new Set([...view.state.absences.keys(), ...(view.isChanging ? [] : view.down)]);
+  }
+
   /** Returns false if it must be retried. */
-  async copyHintsForAbsent(mayContinue: () => boolean): Promise<boolean> {
-    const { view, data } = this.node;
-    for (const target of data.hints.targets().filter((id) => view.state.absences.has(id)))
+  async copyHintsFor(unawaited: ReadonlySet<NodeId>, mayContinue: () => boolean): Promise<boolean> {
+    for (const target of this.node.data.hints.targets().filter((id) => unawaited.has(id)))
       if (!(await this.copyHints(target, "moving", mayContinue))) return false;
     return true;
   }
