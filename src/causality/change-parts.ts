@@ -52,6 +52,8 @@ export interface ChangeSetting extends Settlement {
   readonly newKeyExpiresAtMs: number;
   /** The key lives at least until this time, in Unix ms; 0 leaves the expiry unchanged. */
   readonly extendedToMs: number;
+  /** A replacement removes the expiry. */
+  readonly neverExpires?: boolean;
 }
 
 /** Throws `wrong-type`, and `value-too-large` beyond `PARTS_MAX` and 2^53. */

@@ -26,7 +26,7 @@ export function replaceParts(before: Record, json: string, setting: ChangeSettin
   const { actor, counter, hlc } = setting;
   const parts = partsOf(JSON.parse(json), setsIn(before));
   expectFewParts(parts.length);
-  const expiresAtMs = expiryAfter(before, setting);
+  const expiresAtMs = setting.neverExpires === true ? 0 : expiryAfter(before, setting);
   const values = parts.map((part, i): DottedValue<Payload> => {
     const value = encodePart(part.type === "count" ? { ...part, since: counter + i } : part);
     const payload = { ...plainValue(hlc, value), piece: "part", expiresAtMs } as const;

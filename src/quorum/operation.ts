@@ -136,6 +136,12 @@ export type Expiry =
   | { readonly kind: "keep" };
 
 export const DEFAULT_EXPIRY: Expiry = { kind: "default" };
+/** No expiry, whatever the bucket's TTL. Records store it as the instant 0, which every coordinator passes on. */
+export const NEVER_EXPIRY: Expiry = { kind: "at", wallMs: 0 };
+
+export function isNever(expiry: Expiry): boolean {
+  return expiry.kind === "at" && expiry.wallMs === 0;
+}
 
 /** `*` or a list of ETags without quotes. The REST API rejects a request with both kinds of condition. */
 export type EtagCondition =

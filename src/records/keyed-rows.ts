@@ -28,8 +28,11 @@ const WORD_SEPARATOR = /(?!^)[\s_-]/g;
 /** From 1973 to 5138. A shorter number is rather a duration, and a longer one has milliseconds. */
 const UNIX_SECONDS = /^\d{9,11}(?:\.\d+)?$/;
 const DYNAMODB_TTL_AGE_MS_MAX = 5 * 365 * 24 * 3_600_000;
+/** Such a row gets the default TTL. */
+const MISSING: readonly unknown[] = [undefined, null, ""];
 /** The usual ways to say that a row never expires. */
-const NEVER: readonly unknown[] = [undefined, null, "", 0, "0", -1, "-1"];
+const NEVER: readonly unknown[] = [0, "0", -1, "-1"];
+const NEVER_MEMBER = ',"ttl":"never"';
 
 /** A field of the key that holds neither a text nor a number. */
 interface MissingKey {
@@ -117,7 +120,7 @@ export class KeyedRows {
     this.#hasFoundExpiry ||= expiry !== undefined;
     const member =
       isItem && this.#isIgnoredTtl(expiry)
-        ? ""
+        ? NEVER_MEMBER
         : expiryMember(unwrapped(memberOf(expiry, "$date") ?? expiry));
     if (member === undefined) {
       const why = `${shown(field)} holds ${shown(expiry)}: want a time in Unix seconds or RFC 3339`;
@@ -133,7 +136,7 @@ export class KeyedRows {
   /** Counts a past TTL whose item DynamoDB has kept. */
   #isIgnoredTtl(expiry: unknown): boolean {
     const warnings = this.#warnings;
-    if (warnings === undefined || NEVER.includes(expiry)) return false;
+    if (warnings === undefined || MISSING.includes(expiry) || NEVER.includes(expiry)) return false;
     const isIgnored =
       typeof expiry === "number"
         ? expiry * 1000 < warnings.nowMs - DYNAMODB_TTL_AGE_MS_MAX
@@ -157,7 +160,8 @@ function keyIn(json: string, row: unknown, fields: string): string[] | MissingKe
 
 /** The JSON to append to a record; `undefined` if `expiry` is no time. */
 function expiryMember(expiry: unknown): string | undefined {
-  if (NEVER.includes(expiry)) return "";
+  if (MISSING.includes(expiry)) return "";
+  if (NEVER.includes(expiry)) return NEVER_MEMBER;
   const atMs = instantOf(expiry);
   return atMs === undefined ? undefined : `,"expiresAt":"${rfc3339(atMs)}"`;
 }

@@ -191,6 +191,20 @@ describe("an option with one obvious meaning", () => {
     }
   });
 
+  test("the default never overrides the ttl of the bucket", async () => {
+    await send("PUT /v1/buckets/brief", '{"ttl":3600}');
+    const never = { "X-TTL": "never" };
+    await send("POST /v1/batch", batchOf("brief", { op: "put", key: "a", value: "1" }), never);
+    await send("POST /v1/import/brief", '{"key":"b","value":"1"}', never);
+    const answer = await send("POST /v1/batch", items("PUT /v1/kv/brief/c"), {
+      ...OF_ITEMS,
+      ...never,
+    });
+    await answer.bytes();
+    await send("PUT /v1/kv/brief/d", "1");
+    expect(await livesOf("brief")).toEqual({ a: null, b: null, c: null, d: 1 });
+  });
+
   test("a TTL that is invalid refuses no batch", async () => {
     const put = batchOf("lenient", { op: "put", key: "a", value: "1" });
     expect(await told("POST /v1/batch", put, { "X-TTL": "0" })).toBe("200 x-ttl");

@@ -17,7 +17,10 @@ async function read(text: string, options: RowOptions = {}): Promise<unknown[]> 
     .flat()
     .map(
       ({ json, refusal }) =>
-        refusal?.message ?? readMembers(json).expiresAt ?? readMembers(json).value,
+        refusal?.message ??
+        readMembers(json).expiresAt ??
+        readMembers(json).ttl ??
+        readMembers(json).value,
     );
 }
 
@@ -105,7 +108,8 @@ test("the field with the expiry holds a time, or says never", async () => {
   const withTtl = (ttl: unknown) => read(JSON.stringify({ id: 1, ttl }), { expiryField: "TTL" });
   for (const ttl of [1.9e9, "1900000000", time, { $date: time }])
     expect(await withTtl(ttl)).toEqual([time]);
-  for (const ttl of [0, -1, null, ""])
+  for (const ttl of [0, "0", -1]) expect(await withTtl(ttl)).toEqual(["never"]);
+  for (const ttl of [null, ""])
     expect(await withTtl(ttl)).toEqual([JSON.stringify({ id: 1, ttl })]);
   for (const ttl of [3600, 1.9e12, "soon", [1.9e9]])
     expect(await withTtl(ttl)).toEqual([saying("Unix seconds")]);

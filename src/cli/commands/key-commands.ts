@@ -43,7 +43,7 @@ export const KEY_COMMANDS: Commands = {
     clientCommand(program, "put <BUCKET/KEY> [VALUE]", "write a key")
       .description("Writes a key: VALUE, or the content of --file, or standard input (also `-`).")
       .option("--file <FILE>", "take the value from a file")
-      .option("--ttl <TIME>", "time to live: 60s, 5m, 2h, 7d, or keep")
+      .option("--ttl <TIME>", "time to live: 60s, 5m, 2h, 7d, keep or never")
       .option("--content-type <TYPE>", "media type (default: from the name of --file)")
       .option("--replace-crdt", "turn a CRDT into a plain value")
       .addOption(consistencyOption())

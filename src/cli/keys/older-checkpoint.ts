@@ -81,7 +81,7 @@ function valueHashOf({ value, valueB64 }: Members): string | undefined {
 function witnessOf(key: Uint8Array, { record, ttl, expiresAt }: Members): Witness | undefined {
   if (record !== undefined) return witnessOfRecord(key, JSON.parse(record));
   const witness = { key: base64url(key), etag: null, expiresAt: expiresAt ?? null };
-  return ttl === undefined && isLiving(witness) ? witness : undefined;
+  return (ttl === undefined || ttl === "never") && isLiving(witness) ? witness : undefined;
 }
 
 async function hasValue(

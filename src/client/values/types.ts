@@ -79,7 +79,7 @@ export interface WriteOptions extends CallOptions {
    * Default: the context of this handle's last read of the key; for a delete, only in a strong bucket.
    */
   readonly context?: string | undefined;
-  /** Seconds, or `60s`, `5m`, `2h`, `7d`, or `keep`. */
+  /** Seconds, or `60s`, `5m`, `2h`, `7d`, `keep` or `never`. Default: the bucket's `ttl`. */
   readonly ttl?: number | string | undefined;
   /** RFC 3339. */
   readonly expiresAt?: string | undefined;
@@ -319,11 +319,11 @@ export type BatchOperation<Input> =
   | (BatchWrite & {
       readonly op: "put";
       readonly value: Input;
-      readonly ttl?: number;
+      readonly ttl?: number | "never";
       readonly replaceCrdt?: boolean;
     })
   /** Its result is the value after the change, or `written` where nothing is left. */
-  | (BatchWrite & { readonly op: "patch"; readonly patch: Patch; readonly ttl?: number })
+  | (BatchWrite & { readonly op: "patch"; readonly patch: Patch; readonly ttl?: number | "never" })
   | (BatchWrite & { readonly op: "delete" });
 
 /** The common options of the writes of a batch; `ttl` is in seconds. */

@@ -83,7 +83,10 @@ const OPERATION = z.strictObject({
   replaceCrdt: z.boolean().optional().describe("for a put: it may replace a CRDT"),
   patch: z.unknown().optional().describe("for a patch: the change"),
   context: z.string().optional(),
-  ttl: z.union([z.number(), z.string()]).optional().describe("seconds, or a time such as `5m`"),
+  ttl: z
+    .union([z.number(), z.string()])
+    .optional()
+    .describe("seconds, a time such as `5m`, or `never`"),
   ifMatch: z.string().optional().describe("* or quoted ETags"),
 });
 

@@ -24,6 +24,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/text/spellings.ts";
 import { rfc3339 } from "../../base/text/dates.ts";
+import { isNever } from "../../quorum/operation.ts";
 import { bytesAnswer, eventHeaders, sendsAway } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { defaultExpiryOf, ignoreExpiry } from "../exchange/headers.ts";
@@ -282,6 +283,7 @@ class RequestBatch implements HttpServer {
 
 function expiryHeaderOf(exchange: Exchange): readonly [name: string, value: string] | undefined {
   const expiry = defaultExpiryOf(exchange);
+  if (isNever(expiry)) return ["x-ttl", "never"];
   if (expiry.kind === "at") return ["x-expires-at", rfc3339(expiry.wallMs)];
   if (expiry.kind === "after") return ["x-ttl", `${expiry.ttlMs}ms`];
   return expiry.kind === "keep" ? ["x-ttl", "keep"] : undefined;

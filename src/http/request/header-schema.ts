@@ -79,8 +79,9 @@ export const WRITE_HEADERS = z.object({
         "without a context deletes the versions that a quorum holds, or at a sloppy level those that it can reach.",
     ),
   "x-ttl": optionalText(
-    "The time to live: `60` (seconds), `60s`, `5m`, `2h` or `7d`. `keep` keeps the current expiry. A PATCH does " +
-      "not shorten the life of an existing key.",
+    "The time to live: `60` (seconds), `60s`, `5m`, `2h` or `7d`. `keep` keeps the current expiry. `never` " +
+      "stores a whole value without one, also in a bucket with a `ttl`. A PATCH does not shorten the life of an " +
+      "existing key.",
   ),
   "x-expires-at": z.iso
     .datetime({ offset: true })

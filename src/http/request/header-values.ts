@@ -2,7 +2,12 @@
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { bytesOfText } from "../../redis/byte-text.ts";
-import type { EtagCondition, Expiry, Metadata } from "../../quorum/operation.ts";
+import {
+  type EtagCondition,
+  type Expiry,
+  type Metadata,
+  NEVER_EXPIRY,
+} from "../../quorum/operation.ts";
 import { parseDurationMs } from "../../base/text/spellings.ts";
 import { YEAR_10000_MS, parseInstant } from "../../base/text/dates.ts";
 
@@ -15,15 +20,16 @@ export const IDEMPOTENCY_KEY_LENGTH_MAX = 200;
 /** The type that `curl -d` sends by default. It counts as not given. */
 export const CURL_DEFAULT_TYPE = "application/x-www-form-urlencoded";
 
-/** Seconds without a unit, or any other time as people write it, or `keep`. */
+/** Seconds without a unit, or any other time as people write it, or `keep`, or `never`. */
 export function parseTtl(text: string, nowMs: number): Expiry {
   if (/^\s*keep\s*$/i.test(text)) return { kind: "keep" };
+  if (/^\s*never\s*$/i.test(text)) return NEVER_EXPIRY;
   const ttlMs = parseDurationMs(text, 1000) ?? fractionalSecondsMs(text.trim());
   if (ttlMs === undefined || ttlMs < TTL_MS_MIN || nowMs + ttlMs >= YEAR_10000_MS) {
     throw new HutchError(
       "bad-ttl",
       `Cannot use TTL "${text.slice(0, 32)}": want 1 s or more as 60, 60s, 5m, 2h or 7d, ` +
-        "to end before the year 10000, or keep",
+        "to end before the year 10000, or keep, or never",
     );
   }
   return { kind: "after", ttlMs };

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { clientBeside } from "../../support/client-beside.ts";
-import { codeOf, expectWhole, get, post, put } from "../../support/sim-requests.ts";
+import { codeOf, expectWhole, get, post, put, remove } from "../../support/sim-requests.ts";
 
 const ORDINARY = {
   ordinary: { strong: false },
@@ -258,6 +258,55 @@ test("beside a node of the previous release, replace is refused and a PUT may st
   });
   expect(patch(0, { increment: 1 }).status).toBe(200);
   expect(put(cluster, 1, "k", "plain", { "X-Replace-Crdt": "true" }).status).toBe(204);
+});
+
+describe("the TTL never, in a bucket with a ttl", () => {
+  const NEVER = { "X-TTL": "never" };
+  const KINDS = { ordinary: ORDINARY.ordinary, ...EXACT };
+  const expiryAt = (cluster: SimCluster) => {
+    const { status, headers } = get(cluster, 0, "k");
+    expect(status).toBe(200);
+    return headers.get("X-Expires-At");
+  };
+
+  test.each(Object.entries(KINDS))("holds for each write of a whole value (%s)", (_, kind) => {
+    const { cluster, away, ann, patch, run } = shop({ ...kind, ttl: 60 });
+    const imported = (query: string, row: object) =>
+      post(cluster, away, `/v1/import/b${query}`, row);
+    const writes = [
+      () => put(cluster, away, "k", "1", NEVER),
+      () => run(() => ann.put("k", 1, { ttl: "never", context: "" })),
+      () => run(() => ann.update("k", () => 1, { ttl: "never" })),
+      () => run(() => ann.batch([{ op: "put", key: "k", value: 1, ttl: "never", context: "" }])),
+      () => imported("", { key: "k", value: 1, ttl: "never" }),
+      () => imported("?key=id&expiry-field=end", { id: "k", end: 0 }),
+      () => imported("", { key: "k", value: 1, ttl: "never", crdt: true }),
+      () => patch(away, { replace: 1 }, NEVER),
+    ];
+    for (const write of writes) {
+      put(cluster, away, "k", "0", { "X-Replace-Crdt": "true" });
+      expect(expiryAt(cluster)).not.toBeNull();
+      write();
+      expect(expiryAt(cluster)).toBeNull();
+    }
+    expect(codeOf(patch(away, { increment: 1 }, NEVER))).toBe("400 bad-ttl");
+    expect(patch(away, { increment: 1 }).text).toBe("2");
+    cluster.world.run(62_000);
+    expect(expiryAt(cluster)).toBeNull();
+    remove(cluster, away, "k");
+    patch(away, { replace: 1 }, NEVER);
+    expect(expiryAt(cluster)).toBeNull();
+  });
+
+  test("reaches coordinators of the previous release", () => {
+    const ports = () => ({ parameters: { announcedVersion: VERSIONS.min } });
+    const { cluster, away } = shop(
+      { ttl: 60 },
+      new SimCluster("older", { nodes: 4, ports }).form(),
+    );
+    expect(put(cluster, away, "k", "1", NEVER).status).toBe(204);
+    expect(expiryAt(cluster)).toBeNull();
+  });
 });
 
 describe("delete of a handle that has read an older version", () => {

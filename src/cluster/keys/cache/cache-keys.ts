@@ -18,6 +18,7 @@ import {
   DEFAULT_EXPIRY,
   type ReadRequest,
   type ReadResult,
+  isNever,
   ttlOfTouch,
 } from "../../../quorum/operation.ts";
 import { levelConsistency } from "../../../quorum/parse-consistency.ts";
@@ -114,8 +115,7 @@ export class CacheKeys implements KeyProtocol {
   /** Imports the newest live value as a new write. Without its own expiry, it gets the bucket's default. */
   async import(place: KeyPlace, key: Uint8Array, record: Record): Promise<boolean> {
     const saved = importedWrite(record, levelConsistency("ONE", 1, false), this.node.nowMs());
-    const isEndless = saved.expiry.kind === "at" && saved.expiry.wallMs === 0;
-    const request = isEndless ? { ...saved, expiry: DEFAULT_EXPIRY } : saved;
+    const request = isNever(saved.expiry) ? { ...saved, expiry: DEFAULT_EXPIRY } : saved;
     const write = pendingWrite(this.node.clock, place, key, request, IMPORT_MS_MAX);
     await promised<CoordinatedWrite>((waiter) => this.write(write, waiter));
     return true;

@@ -11,12 +11,13 @@ import type { Payload } from "../../../causality/payload.ts";
 import { changedJson } from "../../../causality/plain-change.ts";
 import { type Dotted, recordOf } from "../../../causality/record.ts";
 import { contextOf } from "../../../causality/siblings.ts";
-import type {
-  BucketProperties,
-  EtagCondition,
-  Expiry,
-  Sibling,
-  WriteRequest,
+import {
+  type BucketProperties,
+  type EtagCondition,
+  type Expiry,
+  type Sibling,
+  type WriteRequest,
+  isNever,
 } from "../../../quorum/operation.ts";
 import { expectRoomFor } from "../../../quorum/whole-value.ts";
 import { decodeValue, kindOf } from "../../../redis/values/typed-value.ts";
@@ -148,8 +149,9 @@ function describedAs(
   return { contentType: JSON_TYPES.test(contentType) ? contentType : JSON_TYPE, meta };
 }
 
-/** A key keeps its expiry, unless the PATCH names a later one. */
+/** A key keeps its expiry, unless the PATCH names a later one, or never. */
 function expiryAfter({ expiresAtMs }: Sibling, { expiry }: WriteRequest, nowMs: number): Expiry {
+  if (isNever(expiry)) return expiry;
   const wallMs = extendedTo(expiry, nowMs);
   return expiresAtMs > 0 && wallMs > expiresAtMs ? { kind: "at", wallMs } : { kind: "keep" };
 }

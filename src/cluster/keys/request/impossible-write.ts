@@ -3,8 +3,14 @@
  * provide.
  */
 import { HutchError } from "../../../base/errors.ts";
+import { isReplacement } from "../../../causality/change.ts";
 import { isManifest } from "../../../causality/large-value.ts";
-import type { BucketProperties, Expiry, WriteRequest } from "../../../quorum/operation.ts";
+import {
+  type BucketProperties,
+  type Expiry,
+  type WriteRequest,
+  isNever,
+} from "../../../quorum/operation.ts";
 import { expectRoomFor } from "../../../quorum/whole-value.ts";
 import { YEAR_10000_MS } from "../../../base/text/dates.ts";
 import { type BucketKind, kindOf } from "../../../quorum/bucket-kind.ts";
@@ -14,7 +20,7 @@ import { levelConsistency } from "../../../quorum/parse-consistency.ts";
 /** @param isDurable does an acknowledged write survive a power loss? */
 export function refuseImpossibleWrite(
   properties: BucketProperties,
-  { value, meta, expiry, consistency, condition }: WriteRequest,
+  { kind: method, value, meta, expiry, consistency, condition }: WriteRequest,
   isDurable: boolean,
 ): void {
   const kind = kindOf(properties);
@@ -33,6 +39,12 @@ export function refuseImpossibleWrite(
     throw new HutchError(
       "bad-ttl",
       "Cannot store the value: its expiry is not before the year 10000",
+    );
+  // Nodes of protocol version 16 would give such a key the bucket's TTL.
+  if (method === "patch" && isNever(expiry) && !isReplacement(value))
+    throw new HutchError(
+      "bad-ttl",
+      'Cannot use TTL "never" with a partial update: write the whole value, with a PUT or the PATCH {"replace":VALUE}',
     );
   if (consistency.dw > 0 && !isDurable)
     throw new HutchError(

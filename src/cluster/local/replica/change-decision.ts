@@ -18,7 +18,12 @@ import { hasPieces, partBytes, piecesOf } from "../../../causality/pieces.ts";
 import type { Record } from "../../../causality/record.ts";
 import { replaceParts } from "../../../causality/replace-parts.ts";
 import { contextOf, entryOf } from "../../../causality/siblings.ts";
-import type { BucketProperties, Expiry, WriteRequest } from "../../../quorum/operation.ts";
+import {
+  type BucketProperties,
+  type Expiry,
+  type WriteRequest,
+  isNever,
+} from "../../../quorum/operation.ts";
 import { sizeRemedy } from "../../../quorum/whole-value.ts";
 import type { WriteDecision, WriteSetting } from "./write-decision.ts";
 
@@ -72,6 +77,7 @@ function changed(before: Record, request: WriteRequest, setting: WriteSetting): 
     hlc: Math.max(counter, maxHlc(before) + 1, (context?.hlc ?? 0) + 1),
     newKeyExpiresAtMs: properties.ttl === 0 ? 0 : nowMs + properties.ttl * 1000,
     extendedToMs: extendedTo(request.expiry, nowMs),
+    neverExpires: isNever(request.expiry),
   });
   const after = withListKept(before, updated, actor, setting.settledHlc);
   refuseGrowth(before, after, properties);
