@@ -111,11 +111,14 @@ export class Store {
   readonly readingJobs: ReadingJobs;
   /** No earlier process has written to it. */
   readonly isNew: boolean;
+  /** The last sequence number that earlier processes have left. */
+  readonly openedSequence: number;
   private ageTimer: Timer | undefined;
   /** By format. Each edit of the manifest has its own sync, so simultaneous callers share one. */
 
   private constructor(tables: TableSet, owner: StoreOwner, lastSequence: number) {
     this.isNew = lastSequence === 0;
+    this.openedSequence = lastSequence;
     this.tables = tables;
     this.views = tables.views;
     this.failStop = tables.failStop;

@@ -29,6 +29,7 @@ const POINT_MESSAGES = {
   }),
   POINT_QUESTION: fc.oneof(
     fc.record({ kind: fc.constantFrom("position", "drain") }),
+    fc.record({ kind: fc.constant("positionAfter"), earlier: position }),
     fc.record({ kind: fc.constant("held"), ...read, keys: few(bytes) }),
     fc.record({
       kind: fc.constant("changed"),

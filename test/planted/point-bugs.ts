@@ -75,8 +75,8 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "late changes",
     [
       "backup/save/point-saver.ts",
-      "      marker,\n",
-      "      marker: (await this.#begin(marker)).marker,\n",
+      "      ...markers,\n",
+      "      marker: (await this.#begin(markers.marker)).marker,\n",
     ],
   ),
   bug(

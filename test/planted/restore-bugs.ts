@@ -115,6 +115,22 @@ export const RESTORES: readonly PlantedBug[] = [
     ["cli/backup/save", "Math.max(Date.now(), progress.writtenByMs)", "Date.now()"],
   ),
   bugOfTest(
+    "point-follows-reverted-volume",
+    "A node whose volume was reverted believes a lost position once it has written as much again.",
+    ["simulator/backups/recovery-points.test.ts", "ends its chain after further writes"],
+    [
+      "cluster/whole-buckets/watching/known-starts",
+      "starts[at + 1]?.sequence ?? Infinity",
+      "this.#node.store.lastSequence",
+    ],
+  ),
+  bugOfTest(
+    "point-forgets-its-end",
+    "A chain keeps the discarded writes that its last backup has read after its marker.",
+    ["simulator/backups/recovery-points.test.ts", "a revert to a time within"],
+    ["backup/save/point-saver", "if (endMarker !== undefined) await this.#begin(endMarker);", ""],
+  ),
+  bugOfTest(
     "import-revives-hidden-sibling",
     "An import into a strong bucket takes the older sibling of a key that was deleted.",
     ["cluster/whole-buckets/imports/key-import.test.ts", "brings back no hidden sibling"],

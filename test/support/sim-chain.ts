@@ -56,7 +56,7 @@ export class SimChain {
   /** Begins a new chain in a new place, with an export as its full backup. No value may be a large one. */
   async saveFull() {
     const place = (this.place = new MemoryPlace());
-    const chain = await this.#saver.startChain();
+    const start = await this.#saver.startChain();
     const buckets = await this.#buckets();
     const contents = [];
     for (const name of durableNames(buckets)) {
@@ -65,6 +65,7 @@ export class SimChain {
       const keys = bytes.filter((byte) => byte === 0x0a).length;
       contents.push({ bucket: name, keys, tombstones: 0, largeValues: 0, largeBytes: 0, file });
     }
+    const chain = { ...start, endMarker: await this.#saver.endMarker() };
     const times = { startedAt: rfc3339(chain.takenMs), at: rfc3339(this.nowMs) };
     await place.write(
       MANIFEST,

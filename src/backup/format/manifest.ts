@@ -46,6 +46,8 @@ export interface BucketContents {
 export interface SavedMarker extends PointMarker {
   /** By the clock of the command. */
   readonly takenMs: number;
+  /** A marker from after the last key was read. Absent in a point without keys, and before 0.13.0. */
+  readonly endMarker?: string | undefined;
 }
 
 /** The marker from before the scan of a full backup, at which its recovery points begin. */
@@ -179,8 +181,9 @@ export function isScope(json: object): json is BackupScope {
 }
 
 export function isMarker(json: unknown): json is SavedMarker {
-  const { marker, lifetimeMs, takenMs }: Record<string, unknown> = Object(json);
-  return typeof marker === "string" && marker !== "" && isCount(lifetimeMs) && isCount(takenMs);
+  const { marker, endMarker = marker, lifetimeMs, takenMs }: Record<string, unknown> = Object(json);
+  const areTexts = [marker, endMarker].every((text) => typeof text === "string" && text !== "");
+  return areTexts && isCount(lifetimeMs) && isCount(takenMs);
 }
 
 /** Whether both are whole, or are of the same buckets. */

@@ -39,6 +39,7 @@ export interface PointSource extends ChangeSource {
 
 interface Changes {
   marker: string;
+  endMarker?: string;
   writtenByMs: number;
   readonly contents: BucketContents[];
 }
@@ -57,6 +58,11 @@ export class PointSaver {
     return { id: this.#source.newId(), ...(await this.#begin("")) };
   }
 
+  /** Call this after a backup has read its last key. */
+  async endMarker(): Promise<string> {
+    return (await this.#begin("")).marker;
+  }
+
   /**
    * Returns the path to the new point. Rejects with `too-old` if only a full backup can follow.
    *
@@ -70,6 +76,9 @@ export class PointSaver {
     if (path.length >= PATH_LENGTH_MAX)
       throw new HutchError("too-old", "Cannot add a recovery point: the chain is too long");
     const parent = path.at(-1);
+    const { endMarker } = parent ?? chain.start;
+    // A node whose disk went back to a time within that backup notices it here, and then refuses its pages.
+    if (endMarker !== undefined) await this.#begin(endMarker);
     const {
       marker: begun,
       lifetimeMs,
@@ -79,7 +88,7 @@ export class PointSaver {
     const buckets = await this.#source.buckets();
     const id = this.#source.newId();
     const place = chain.folderOf(id);
-    const { marker, writtenByMs, contents } = await this.#saveChanges(place, buckets, begun);
+    const { writtenByMs, contents, ...markers } = await this.#saveChanges(place, buckets, begun);
     const atMs = Math.max(this.#source.nowMs(), writtenByMs, takenMs);
     const number = (chain.entries.at(-1)?.number ?? 0) + 1;
     const isUnchanged = JSON.stringify(buckets) === JSON.stringify(bucketsAfter(path));
@@ -90,7 +99,7 @@ export class PointSaver {
       level,
       startedAt: rfc3339(takenMs),
       at: rfc3339(atMs),
-      marker,
+      ...markers,
       lifetimeMs,
       takenMs,
       buckets: isUnchanged ? undefined : buckets,
@@ -127,6 +136,7 @@ export class PointSaver {
     const changes: Changes = { marker, writtenByMs: 0, contents: [] };
     try {
       for (const bucket of durableNames(buckets)) await this.#saveBucket(place, bucket, changes);
+      if (changes.contents.length > 0) changes.endMarker = await this.endMarker();
       return changes;
     } catch (error) {
       await place

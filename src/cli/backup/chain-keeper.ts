@@ -193,7 +193,7 @@ export class ChainKeeper {
     };
     const folder = await saveDated(
       this.#series,
-      { cluster, chain, ...this.#scope, beside },
+      { cluster, chain, ...this.#scope, beside, endMarker: () => this.#saver.endMarker() },
       this.#options,
     ).catch((error: unknown) => {
       this.#hasFullFailed = true;

@@ -42,6 +42,8 @@ export interface FullBackup extends BackupScope {
   readonly cluster: ClusterSummary;
   /** Starts work that accompanies the scan, and is disposed of before the manifest is written. */
   readonly beside?: (place: Place, chain: ChainStart) => AsyncDisposable;
+  /** For a chain: takes the marker from after the scan. */
+  readonly endMarker?: () => Promise<string>;
 }
 
 export async function saveSnapshot(target: string, options: Options): Promise<void> {
@@ -111,6 +113,7 @@ async function saveTo(place: Place, full: FullBackup, options: Options): Promise
     if (cache) note(`bucket ${name}, a cache: its properties, without its keys`);
     else
       contents.push(progress.done.get(name) ?? (await saveBucket(client, place, name, progress)));
+  const ended = chain && { ...chain, endMarker: await full.endMarker?.() };
   const times = {
     startedAt: new Date(progress.startedMs).toISOString(),
     // A restore takes a tombstone that is later than the end of its backup for one of a later backup.
@@ -124,7 +127,7 @@ async function saveTo(place: Place, full: FullBackup, options: Options): Promise
     throw new HutchError("io-error", `${error.message}; run the command again`, { cause: error });
   });
   await beside.disposeAsync();
-  await place.write(MANIFEST, encodeManifest(manifest));
+  await place.write(MANIFEST, encodeManifest({ ...manifest, chain: ended }));
   await progress.remove();
   note(`in all: ${contentsText(contents)}`);
   print(`saved ${counted(buckets.length, "bucket")} to ${place.shown}`);

@@ -12,6 +12,8 @@ export const CAPABILITIES = {
   importMarks: 17,
   /** A node reads records with write ids (`node/finished-upgrade.ts`). */
   writeIds: 17,
+  /** A node knows the question `positionAfter` of a recovery point. */
+  checkedPositions: 17,
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

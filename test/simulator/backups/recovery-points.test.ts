@@ -104,3 +104,82 @@ test("a point has each key once where the pages of the replicas end at different
   expect(pageCount).toBeGreaterThan(3);
   expect(saved() === cluster.request(0, "/v1/export/b").text).toBe(true);
 });
+
+/** A chain whose nodes are all reverted in place, as by snapshots of their volumes. */
+function revertible(nodes = 1) {
+  const setup = chained(nodes);
+  const { cluster, chain, run, put, saved } = setup;
+  let images;
+  const snapshot = () => (images = cluster.machines.map(({ disk }) => disk.image.copy()));
+  const restart = (disks?) => {
+    for (const node of cluster.present) cluster.crash(node);
+    cluster.world.run(2000);
+    for (const node of cluster.present) {
+      if (disks) cluster.machines[node].replaceDisk(disks[node]);
+      cluster.restart(node);
+    }
+    cluster.quiesce();
+  };
+  const expectNewChain = () => {
+    const old = chain.place;
+    const outcome = () => run(chain.addPoint().then(() => "a point", String));
+    expect(outcome()).toContain("rolled back");
+    run(chain.saveFull());
+    // The service tries the old chain until the new one is complete.
+    const renewed = chain.place;
+    chain.place = old;
+    expect(outcome()).toContain("rolled back");
+    chain.place = renewed;
+    restart();
+    put("kv/b/last", "v");
+    expect(outcome()).toBe("a point");
+    expect(saved()).toBe(cluster.request(0, "/v1/export/b").text);
+  };
+  return { ...setup, snapshot, restart, revert: () => restart(images), expectNewChain };
+}
+
+test.each([
+  ["at once", 1, 0, 0],
+  ["after further writes and restarts", 1, 0, 2],
+  ["with a lost restart", 1, 1, 1],
+  ["in a whole cluster", 3, 0, 1],
+])("a volume that is reverted in place ends its chain %s", (_, nodes, before, after) => {
+  const { chain, run, put, snapshot, restart, revert, expectNewChain } = revertible(nodes);
+  snapshot();
+  if (before > 0) restart();
+  put("kv/b/discarded", "v");
+  run(chain.addPoint());
+  run(chain.addPoint());
+  revert();
+  for (let round = 0; round < after; round++) {
+    for (let count = 0; count < 20; count++) put(`kv/b/${count}`, `${round}`);
+    restart();
+  }
+  expectNewChain();
+});
+
+test.each(["addPoint", "saveFull"])("a revert to a time within %s ends the chain", (save) => {
+  const { cluster, chain, run, snapshot, revert, expectNewChain } = revertible();
+  chain.midway = async () => {
+    chain.midway = async () => {};
+    snapshot();
+    await cluster.send(0, "/v1/kv/b/discarded", { method: "PUT", body: "v" });
+  };
+  run(chain[save]());
+  revert();
+  expectNewChain();
+});
+
+test("a chain outlasts crashes, and a revert that discards nothing of it", () => {
+  const { cluster, chain, run, put, saved, snapshot, restart, revert } = revertible();
+  for (const fault of [restart, restart, revert]) {
+    put("kv/b/kept", `${cluster.nowMs}`);
+    run(chain.addPoint());
+    snapshot();
+    put("kv/b/unsaved", `${cluster.nowMs}`);
+    fault();
+    restart();
+  }
+  run(chain.addPoint());
+  expect(saved()).toBe(cluster.request(0, "/v1/export/b").text);
+});

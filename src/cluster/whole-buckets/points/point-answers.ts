@@ -61,7 +61,8 @@ export class PointAnswers {
   async answer(question: PointQuestion): Promise<Uint8Array> {
     const { store, work } = this.#node;
     if (question.kind === "drain") return work.writes.olderEnded().then(() => EMPTY_BYTES);
-    if (question.kind === "position") {
+    if (question.kind === "positionAfter") await this.#feed.losses.check(question.earlier);
+    if (question.kind === "position" || question.kind === "positionAfter") {
       await this.#hold.renew();
       return POSITION.encode(await this.#feed.position());
     }

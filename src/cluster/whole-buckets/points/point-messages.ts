@@ -52,7 +52,14 @@ const held = struct({ ...READ, keys: list(bytes, PAGE_KEYS_MAX) });
 export type HeldQuestion = ValueOf<typeof held>;
 
 const question = variants(
-  { position: [1, struct({})], drain: [2, struct({})], changed: [3, changed], held: [4, held] },
+  {
+    position: [1, struct({})],
+    drain: [2, struct({})],
+    changed: [3, changed],
+    held: [4, held],
+    /** As `position`, after the node has looked for an earlier one in its history. */
+    positionAfter: [5, struct({ earlier: position })],
+  },
   "question",
 );
 export type PointQuestion = ValueOf<typeof question>;

@@ -7,6 +7,11 @@
  *
  * Invariant (complete point): a write that is acknowledged after `begin` is stored above the noted positions, so the
  * next point finds it on any quorum. A node's position advances only if it has sent all its changes.
+ *
+ * Invariant (one history): a point follows a backup only if a quorum of replicas still has the history from which that
+ * backup was read. A node looks for each position that it is shown (`known-starts.ts`), and a page fails with `too-old`
+ * if a quorum has missed one (`lost-history.ts`). A backup also has writes from after its marker, so the command shows
+ * a second marker from its end (`point-saver.ts`).
  */
 import type {
   ChangedPage,
@@ -28,12 +33,13 @@ import { DEFAULT_BUCKET_PROPERTIES, type ExportedKey } from "../../../quorum/ope
 import type { RequestGate } from "../../keys/request/request-gate.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { has } from "../../peers/capabilities.ts";
 import type { KeptScans } from "../listing/kept-scans.ts";
 import type { ChangeFeed } from "../watching/change-feed.ts";
 import { type FeedPosition, positionAt } from "../watching/changes-message.ts";
 import { type ChangedState, ChangedStates, type NodeSpan } from "./changed-states.ts";
 import { PointAnswers } from "./point-answers.ts";
-import { POINT_QUESTION, POSITION, POSITIONS, type Positions } from "./point-messages.ts";
+import { POINT_QUESTION, POSITION, POSITIONS, type PointQuestion, type Positions } from "./point-messages.ts";
 import { PointRound, tooOld } from "./point-round.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 
@@ -64,14 +70,15 @@ export class RecoveryPoints implements RecoveryPointApi {
     this.#expectRecent(sinceMs);
     const round = new PointRound(this.#node, this.#answers);
     const members = [...round.view.planned.keys()];
-    const reached = await round.ask(members, () => ({ kind: "position" }), POSITION.decode);
+    const earlier = new Map(before?.nodes.map(({ node, since, until }) => [node, until ?? since]));
+    const question = (node: NodeId): PointQuestion => this.#positionQuestion(node, earlier.get(node));
+    const reached = await round.ask(members, question, POSITION.decode);
     if (!round.hasQuorums(reached, DEFAULT_BUCKET_PROPERTIES.n)) throw round.unavailable();
     const drained = await round.ask(
       reached.keys(),
       () => ({ kind: "drain" }),
       () => true,
     );
-    const earlier = new Map(before?.nodes.map(({ node, since, until }) => [node, until ?? since]));
     const nodes = members.map((node) => ({
       node,
       since: earlier.get(node) ?? this.#positionBefore(sinceMs),
@@ -82,6 +89,11 @@ export class RecoveryPoints implements RecoveryPointApi {
       marker: markerOf({ clusterId, sinceMs, beganMs, nodes }),
       lifetimeMs: this.#lifetimeMs,
     };
+  }
+
+  #positionQuestion(node: NodeId, earlier: FeedPosition | undefined): PointQuestion {
+    const canCheck = has(this.#node.cluster.versions.of(node) ?? 0, "checkedPositions");
+    return earlier && canCheck ? { kind: "positionAfter", earlier } : { kind: "position" };
   }
 
   async page(name: string, marker: string, after: Uint8Array): Promise<ChangedPage> {

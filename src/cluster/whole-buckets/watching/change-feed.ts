@@ -147,7 +147,8 @@ export class ChangeFeed implements RecordObserver {
   /** For a recovery point, which reads the changes from the store. Throws `too-old` after a loss. */
   async sequenceOf(bucket: string, since: FeedPosition): Promise<number> {
     const byTime = positionAt(since.ms, 0);
-    if (!this.losses.follows(since) && !this.losses.follows(byTime)) return this.#sequenceOf(since);
+    const isLost = (await this.losses.check(since)) || this.losses.follows(since);
+    if (!isLost && !this.losses.follows(byTime)) return this.#sequenceOf(since);
     await this.losses.expectHeldElsewhere(bucket, since.ms);
     return this.#sequenceOf(byTime);
   }

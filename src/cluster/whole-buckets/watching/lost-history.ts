@@ -18,6 +18,7 @@ import { ownEntry } from "../../local/keyspace/replica-store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { hear, survey } from "../../peers/topics.ts";
 import { type FeedPosition, exposedSinceMs } from "./changes-message.ts";
+import { KnownStarts } from "./known-starts.ts";
 import { HOURS, type SequenceClock } from "./sequence-clock.ts";
 
 const KEY = HOURS.key("lost");
@@ -31,6 +32,7 @@ const LOOK_EVERY_MS = 1000;
 export class LostHistory {
   readonly #node: LocalNode;
   readonly #clock: SequenceClock;
+  readonly #starts: KnownStarts;
   /** `Infinity` while the node recovers, and -1 if it has never lost anything. */
   #recoveredMs: number;
   /** Lower positions were reached before this process learned that it has to rebuild. */
@@ -43,6 +45,7 @@ export class LostHistory {
     const { state } = node.data;
     this.#node = node;
     this.#clock = clock;
+    this.#starts = new KnownStarts(node);
     // A damaged entry did exist, and may have had any time.
     const stored = attempt(CorruptionError, () => ownEntry(store, KEY, RECOVERED_AT) ?? -1);
     this.#recoveredMs = stored || Infinity;
@@ -54,6 +57,20 @@ export class LostHistory {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#starts.stop();
+  }
+
+  /**
+   * Returns whether a position from a backup is missing in the store's history, and records that as a loss. A loss that
+   * is known is not recorded again, because a later end would also refuse the backup that has replaced this one.
+   */
+  async check(position: FeedPosition): Promise<boolean> {
+    if (this.#starts.includes(position)) return false;
+    if (position.ms >= this.#recoveredMs) {
+      this.#node.logger.error("rolled_back", { toldBy: "backup", generation: position.generation });
+      await this.#wentBack();
+    }
+    return true;
   }
 
   async #wentBack(): Promise<void> {
