@@ -1,6 +1,6 @@
 /** The choice among the backups of a place, their retention, and the history of a key, with the real commands. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { Site, type Store, backupsIn, expectExit, expectFailure } from "./fixture.ts";
 
 const site = new Site();
@@ -68,6 +68,40 @@ test("plain backups and chains are counted apart, and each listed time selects i
   await production.save(place, "--incremental", "--full-every", "0", "--keep", "1");
   expect(backupsIn(place)).toEqual([plain!, expect.not.stringContaining(chain!)]);
 });
+
+test.each([[[]], [["--incremental", "--full-every", "0"]]])(
+  "`--keep` %j removes what its cluster has abandoned before it needs the space",
+  async (kind: string[]) => {
+    const place = site.path(`abandoned-${kind.length}`);
+    await production.put("nightly/key", "1");
+    await production.save(place, "--keep", "1", ...kind);
+    const [complete] = backupsIn(place);
+    const { clusterId } = JSON.parse(readFileSync(`${place}/${complete}/snapshot.json`, "utf8"));
+    const dayAgoMs = Date.now() - 86_400_000;
+    const stopped = { clusterId, startedMs: dayAgoMs, savedMs: dayAgoMs, done: [] };
+    const [gone, staying] = [
+      [stopped, { ...stopped, only: ["nightly"] }, undefined],
+      [
+        { ...stopped, clusterId: "another" },
+        { ...stopped, savedMs: Date.now() },
+      ],
+    ].map((checkpoints, month) =>
+      checkpoints.map((checkpoint, day) => {
+        const name = `2020-0${month + 1}-0${day + 1}t02-00-00z`;
+        mkdirSync(`${place}/${name}`);
+        writeFileSync(`${place}/${name}/nightly.ndjson`, "\n");
+        if (checkpoint !== undefined)
+          writeFileSync(`${place}/${name}/snapshot.hutch-progress`, JSON.stringify(checkpoint));
+        return name;
+      }),
+    );
+    const { stderr } = expectExit(await snapshot("save", place, "--keep", "1", ...kind), 0);
+    const before = stderr.slice(0, stderr.indexOf("bucket nightly"));
+    const removed = [...before.matchAll(/removed the \w+ backup (\S+)/g)].map(([, name]) => name);
+    expect(removed.toSorted()).toEqual(gone!);
+    expect(readdirSync(place)).toContain(staying![0]!);
+  },
+);
 
 test("a local time is read in the system's zone, or refused", async () => {
   writeFileSync(site.path("localtime"), "TZif2\nCST-8\n");

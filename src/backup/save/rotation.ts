@@ -9,8 +9,9 @@ import {
   removeBackup,
   timeOfName,
 } from "../catalogue/catalogue.ts";
-import { retentionOf } from "../catalogue/retention.ts";
+import { abandonedIn, retentionOf } from "../catalogue/retention.ts";
 import { type BackupSubject, whyNotResumed, writeCheckpoint } from "../format/checkpoint.ts";
+import { MANIFEST } from "../format/manifest.ts";
 import { observer } from "../observer/observer.ts";
 import { type Place, isRefused } from "../places/place.ts";
 import { noteNotContinued } from "./save-progress.ts";
@@ -41,6 +42,20 @@ async function reopen({ place, checkpoint }: Entry, subject: BackupSubject): Pro
     noteNotContinued(error.message);
     return false;
   }
+}
+
+/** Applies `abandonedIn`. A refusal does not keep the new backup from being tried. */
+export async function removeAbandoned(series: Place, subject: BackupSubject): Promise<void> {
+  for (const { name, place } of abandonedIn(await readCatalogue(series), subject, Date.now()))
+    try {
+      // A backup that ends between the reads of its manifest and its checkpoint seems to have neither.
+      if ((await place.read(MANIFEST)) !== undefined) continue;
+      await place.removeAll();
+      observer.note(`removed the unfinished backup ${name}`);
+    } catch (error) {
+      if (!isRefused(error)) throw error;
+      observer.note(`leaving ${name} for now: ${visible(error.message)}`);
+    }
 }
 
 /** Applies `retentionOf`. A locked backup is left to a later run. */

@@ -2,7 +2,7 @@
  * `hutch snapshot save`: all buckets into a place, key by key.
  *
  * Invariant: the manifest is written only after every bucket that holds a key has been read from a quorum, and every
- * file is durable and was found in the place. Old backups are removed only after that.
+ * file is durable and was found in the place. Complete backups are removed only after that.
  */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -15,7 +15,7 @@ import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";
 import { type Entry, newestEntry } from "../../backup/catalogue/catalogue.ts";
-import { nextFolder, removeOldBackups } from "../../backup/save/rotation.ts";
+import { nextFolder, removeAbandoned, removeOldBackups } from "../../backup/save/rotation.ts";
 import { BucketSaver } from "../../backup/save/bucket-saver.ts";
 import { BucketWriter } from "../../backup/save/bucket-writer.ts";
 import { warnOfHints } from "../../backup/save/hint-warning.ts";
@@ -82,6 +82,7 @@ export async function saveDated(
   full: FullBackup,
   options: Options,
 ): Promise<string> {
+  if (options["keep"] !== undefined) await removeAbandoned(series, subjectOf(full));
   const folder = await nextFolder(series, subjectOf(full), new Date());
   const place = series.child(folder);
   try {
