@@ -115,7 +115,7 @@ export class KeyedRows {
       return { ...repeated(line, key, this.#fields), refusedKey: { key } };
     if (parts.length > 1) this.#warnings?.seeCompositeKey(parts, this.#fields);
     const field = this.#expiryField;
-    const expiry = field === "" ? undefined : pathOf(field, parsed).reduce(memberOf, parsed);
+    const expiry = field === "" ? undefined : expiryIn(parsed, field);
     this.#lastLine = line;
     this.#hasFoundExpiry ||= expiry !== undefined;
     const member =
@@ -144,6 +144,14 @@ export class KeyedRows {
     if (isIgnored) warnings.ignoredTtlCount++;
     return isIgnored;
   }
+}
+
+/** MongoDB writes a date up to 1970 as milliseconds, whose 0 is a date and does not say never. */
+function expiryIn(row: unknown, field: string): unknown {
+  const expiry = pathOf(field, row).reduce(memberOf, row);
+  const date = JSON.stringify(unwrapped(memberOf(expiry, "$date"))) ?? "";
+  const [, ms] = /^"?(0|-\d{1,14})"?$/.exec(date) ?? [];
+  return ms === undefined ? expiry : rfc3339(Number(ms));
 }
 
 function keyIn(json: string, row: unknown, fields: string): string[] | MissingKey {

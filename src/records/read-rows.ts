@@ -17,6 +17,7 @@ import { ROW_LENGTH_MAX, type Row, type RowReader } from "./row.ts";
 import { SeenKeys } from "./seen-keys.ts";
 import { TableRows } from "./table-rows.ts";
 import { type Chunks, type Headed, appendOnlyRefusal, openBytes, readText } from "./text.ts";
+import { type EpochExpiry, withUnsetExpiryRead } from "./unset-expiry.ts";
 import type { ImportWarnings } from "./import-warnings.ts";
 
 export interface RowOptions {
@@ -39,6 +40,8 @@ export interface RowOptions {
   readonly keyField?: string;
   /** Where such a row has the time of its expiry; "" for none. */
   readonly expiryField?: string;
+  /** What an expiry on or before 1970-01-01 means. Without it, such a row is refused. */
+  readonly epochExpiry?: EpochExpiry | undefined;
   /** Remembers the keys that `keyField` finds; `requestKeys()` unless given. */
   readonly seenKeys?: SeenKeys;
   /** Collects what the user should be told. */
@@ -77,17 +80,21 @@ export async function* readRows(
   else yield* withKeys(textRows(bytes, options), options);
 }
 
-/** Makes records of the rows of a text, if the options name the field with their key. */
+/** Makes records of the rows of a text. The options may name the field with their key. */
 export async function* withKeys(
   batches: AsyncIterable<readonly Row[]>,
-  { keyField = "", expiryField = "", seenKeys = requestKeys(), database, warnings }: RowOptions,
+  options: RowOptions,
 ): AsyncGenerator<readonly Row[]> {
+  const { keyField = "", expiryField = "", seenKeys = requestKeys(), database, warnings } = options;
   if (database !== undefined)
     throw new HutchError("bad-request", "Cannot select a database: the input is no dump of Redis");
-  if (keyField === "") return yield* batches;
-  const keyed = new KeyedRows(keyField, expiryField, seenKeys, warnings);
-  for await (const rows of batches) yield rows.flatMap((row) => keyed.recordsOf(row));
-  yield keyed.end();
+  const keyed =
+    keyField === "" ? undefined : new KeyedRows(keyField, expiryField, seenKeys, warnings);
+  for await (const rows of batches) {
+    const records = keyed === undefined ? rows : rows.flatMap((row) => keyed.recordsOf(row));
+    yield records.map((row) => withUnsetExpiryRead(row, options.epochExpiry));
+  }
+  if (keyed !== undefined) yield keyed.end();
 }
 
 /** Reads all of the input, and throws where `readRows` would find only late that it is of another kind. */

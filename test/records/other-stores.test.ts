@@ -117,6 +117,38 @@ test("the field with the expiry holds a time, or says never", async () => {
   await expect(read("{}", { keyField: "", expiryField: "ttl" })).rejects.toThrow("--key");
 });
 
+test.each([
+  ["0001-01-01T00:00:00Z", false],
+  ["0001-01-01T00:00:00+09:00", false],
+  [{ $date: { $numberLong: "-62135596800000" } }, false],
+  ["1970-01-01T00:00:00Z", true],
+  ["1970-01-01 00:00:00-05", true],
+  ["1753-01-01T00:00:00Z", true],
+  [{ $date: { $numberLong: "0" } }, true],
+])("the expiry %j is an unset time, and ambiguous: %j", async (end, isAmbiguous) => {
+  const inputs: [string, RowOptions][] = [
+    [JSON.stringify({ id: "k", end }), { keyField: "id", expiryField: "end" }],
+  ];
+  if (typeof end === "string")
+    inputs.push(
+      [JSON.stringify({ key: "k", value: 1, expiresAt: end }), {}],
+      [`key,value,expiresAt\nk,1,${end}\n`, {}],
+    );
+  for (const [text, options] of inputs) {
+    const meanings = [undefined, "never", "expired"] as const;
+    const outcomes = await Array.fromAsync(meanings, async (epochExpiry) => {
+      const rows = readRows(new Blob([text]).stream(), { ...options, epochExpiry });
+      const { json, refusal } = (await Array.fromAsync(rows)).flat()[0]!;
+      return refusal?.message ?? readMembers(json).ttl ?? readMembers(json).expiresAt;
+    });
+    expect(outcomes).toEqual(
+      isAmbiguous
+        ? [saying("--epoch-expiry never or"), "never", saying("1970")]
+        : ["never", "never", "never"],
+    );
+  }
+});
+
 test.each(["backslash", "twice"] as const)(
   "the escapes %j are decoded wherever the text is cut",
   (escape) => {

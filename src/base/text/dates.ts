@@ -23,7 +23,7 @@ export function httpDate(unixMs: number): string {
   return cachedDates[slot]!;
 }
 
-/** `2026-11-21T13:44:29.000Z`; `unixMs` is not negative. */
+/** `2026-11-21T13:44:29.000Z`; `unixMs` is not before the year 0. */
 export function rfc3339(unixMs: number): string {
   // Redis allows expiries after the year 9999, which `Date` prefixes with a sign. A damaged dump may exceed even the
   // last date.

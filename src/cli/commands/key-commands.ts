@@ -218,6 +218,12 @@ export const KEY_COMMANDS: Commands = {
       )
       .option("--key <FIELD>", "the field with the key: id, user.id or user,day")
       .option("--expiry-field <FIELD>", "the field with the expiry")
+      .addOption(
+        new Option("--epoch-expiry <MEANING>", "of an expiry on or before 1970-01-01").choices([
+          "never",
+          "expired",
+        ]),
+      )
       .option("--crdt", "write each value as a CRDT")
       .option("--as-files", "store any folder file by file")
       .option("--database <NUMBER>", "the database of a Redis dump (default: 0)")

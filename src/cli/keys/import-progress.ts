@@ -62,6 +62,7 @@ export async function bookmarkOf(
     expiryField,
     quoting,
     options["crdt"] && "crdt",
+    options["epochExpiry"],
   ].filter(Boolean);
   const way = [format, mode, encoding, skipColumns, key, ...further].join(" ");
   const { path, size, ctimeMs } = fingerprint;

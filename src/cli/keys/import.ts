@@ -19,6 +19,7 @@ import { asCrdt, isConsulRecord, onOneLine, readMembers } from "../../records/me
 import type { RowOptions } from "../../records/read-rows.ts";
 import type { Row } from "../../records/row.ts";
 import { SeenKeys } from "../../records/seen-keys.ts";
+import { EPOCH_EXPIRIES } from "../../records/unset-expiry.ts";
 import { checkBucket, urlsFrom } from "../console/connect.ts";
 import { sendAs } from "../console/credentials.ts";
 import { EXIT } from "../console/exit-codes.ts";
@@ -159,6 +160,7 @@ function rowOptionsOf(
     skipColumns: String(skipColumns ?? "").split(","),
     keyField: String(key ?? ""),
     expiryField: String(expiryField ?? ""),
+    epochExpiry: EPOCH_EXPIRIES.find((meaning) => meaning === options["epochExpiry"]),
     database: numberIfGiven(options, "database", undefined, 0),
     seenKeys: new SeenKeys(SEEN_KEYS_BYTES_MAX),
     warnings: new ImportWarnings(Date.now()),

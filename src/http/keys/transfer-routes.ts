@@ -71,6 +71,7 @@ import { NDJSON_TYPE, ndjsonAnswer } from "../exchange/streams.ts";
 import { spelledSwitch, spelledWord } from "../text/spelled.ts";
 import { causeFields, keyMember, restCodeOf } from "../text/problem.ts";
 import { ImportWarnings } from "../../records/import-warnings.ts";
+import { EPOCH_EXPIRIES } from "../../records/unset-expiry.ts";
 import { OPERATION_COST_MS } from "../../quorum/call-cost.ts";
 import { addCost } from "../exchange/request-cost.ts";
 
@@ -106,6 +107,10 @@ export const IMPORT_QUERY = z.object({
     .optional()
     .describe("the fields that form the key, such as `id` or `user,day`; the row is the value"),
   "expiry-field": z.string().optional().describe("with `key`, the field with the expiry"),
+  "epoch-expiry": z
+    .enum(EPOCH_EXPIRIES)
+    .optional()
+    .describe("an expiry on or before 1970-01-01 means `never`, or `expired`"),
   escape: z.enum(ESCAPES).optional().describe("the CSV escapes of cqlsh: `backslash` or `twice`"),
   quoting: z
     .enum(QUOTINGS)
@@ -495,6 +500,7 @@ function rowOptionsOf(exchange: Exchange): RowOptions {
     quoting: exchange.query.word("quoting", QUOTINGS),
     keyField: named("key"),
     expiryField: named("expiry-field"),
+    epochExpiry: exchange.query.word("epoch-expiry", EPOCH_EXPIRIES),
     database: databaseOf(named("database")),
     lengthMax: exchange.services.limits.importLineBytesMax,
   };

@@ -342,3 +342,25 @@ test("the text of PostgreSQL's COPY gets one warning, and none with the options 
     stderr: "imported 3, failed 0\n",
   });
 });
+
+test("an unset expiry loses no key in silence, and never expires in a bucket with a ttl", async () => {
+  const input = "id,end\ngo,0001-01-01T00:00:00Z\nunix,1970-01-01T00:00:00Z\n";
+  const bucket = newName();
+  await fetch(`${store.url}/v1/buckets/${bucket}`, { method: "PUT", body: '{"ttl":"1h"}' });
+  const run = (...args: string[]) =>
+    store.run("import", bucket, file(input), "--key", "id", "--expiry-field", "end", ...args);
+  const expiryOf = async (key: string) => {
+    const response = await fetch(`${store.url}/v1/kv/${bucket}/${key}`);
+    return response.ok ? response.headers.get("X-Expires-At") : response.status;
+  };
+  expect((await store.run("buckets", "get", bucket)).stdout).toMatch(/ttl.*(1 ?h|60 min|3600)/);
+  expect(expectExit(await run(), 78).stderr).toMatch(/--epoch-expiry never.*"unix"/);
+  expect(expectExit(await run("--epoch-expiry", "expired"), 0).stderr).toContain("left out 1 key");
+  expect([await expiryOf("go"), await expiryOf("unix")]).toEqual([null, 404]);
+  expectExit(await run("--epoch-expiry", "never"), 0);
+  expect(await expiryOf("unix")).toBeNull();
+  const report = async (query: string) =>
+    JSON.parse((await posted(input, `key=id&expiry-field=end${query}`)).text);
+  expect(await report("")).toMatchObject({ imported: 1, failed: 1 });
+  expect(await report("&epoch-expiry=expired")).toMatchObject({ failed: 0, expired: 1 });
+});
