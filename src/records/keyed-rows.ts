@@ -7,6 +7,7 @@
  *
  * A field may be spelled otherwise in the row, as `User ID` for `user_id`, if only one of its fields fits.
  * A row whose key an earlier row had is refused, because it would overwrite that row.
+ * So is one with a slash before the last part of its key, because the prefix `acme/` would list the rows of `acme/hr`.
  * A row without the key may still be an item of DynamoDB, or a response with several (`dynamodb-response.ts`).
  */
 import { HutchError, attempt } from "../base/errors.ts";
@@ -40,7 +41,15 @@ interface MissingKey {
   readonly found: unknown;
 }
 
+interface KeyedOptions {
+  /** "" for none. */
+  readonly expiryField?: string;
+  readonly allowsSlashes?: boolean;
+  readonly warnings?: ImportWarnings;
+}
+
 export class KeyedRows {
+  readonly #allowsSlashes: boolean;
   readonly #fields: string;
   readonly #expiryField: string;
   readonly #seenKeys: SeenKeys;
@@ -51,13 +60,12 @@ export class KeyedRows {
   /** The failure to report if no further response follows. */
   #unfinished: Row | undefined;
 
-  /**
-   * @param fields one, or several with commas between them
-   * @param expiryField "" for none
-   */
-  constructor(fields: string, expiryField: string, seenKeys: SeenKeys, warnings?: ImportWarnings) {
+  /** @param fields one, or several with commas between them */
+  constructor(fields: string, seenKeys: SeenKeys, options: KeyedOptions) {
+    const { expiryField = "", allowsSlashes = false, warnings } = options;
     this.#fields = fields;
     this.#expiryField = expiryField;
+    this.#allowsSlashes = allowsSlashes;
     this.#seenKeys = seenKeys;
     this.#warnings = warnings;
   }
@@ -111,6 +119,9 @@ export class KeyedRows {
     isItem = false,
   ): Row {
     const key = parts.join("/");
+    const slashed = parts.slice(0, -1).find((part) => part.includes("/"));
+    if (slashed !== undefined && !this.#allowsSlashes)
+      return { ...withSlash(line, slashed), refusedKey: { key } };
     if (!this.#seenKeys.add(key))
       return { ...repeated(line, key, this.#fields), refusedKey: { key } };
     if (parts.length > 1) this.#warnings?.seeCompositeKey(parts, this.#fields);
@@ -250,6 +261,15 @@ function repeated(line: number, key: string, fields: string): Row {
     "bad-request",
     `an earlier row has the key ${JSON.stringify(key.slice(0, SHOWN_MAX))} too; name all fields ` +
       `that tell the rows apart, as in --key ${fields},FIELD (in a request ?key=)`,
+  );
+}
+
+function withSlash(line: number, part: string): Row {
+  return refusedRow(
+    line,
+    "bad-request",
+    `the part ${shown(part)} of its key has the separator "/", so the prefix of another row could list it; ` +
+      "replace the slash, or keep it with --allow-slashes (in a request ?allow-slashes=1)",
   );
 }
 

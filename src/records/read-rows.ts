@@ -38,6 +38,8 @@ export interface RowOptions {
   readonly skipColumns?: readonly string[];
   /** Where a row has its key, such as `id` or `_id.$oid` or `user,day`; "" where it has one of its own. */
   readonly keyField?: string;
+  /** Every part of such a key may have a slash, and not only the last. */
+  readonly allowsSlashes?: boolean;
   /** Where such a row has the time of its expiry; "" for none. */
   readonly expiryField?: string;
   /** What an expiry on or before 1970-01-01 means. Without it, such a row is refused. */
@@ -85,11 +87,11 @@ export async function* withKeys(
   batches: AsyncIterable<readonly Row[]>,
   options: RowOptions,
 ): AsyncGenerator<readonly Row[]> {
-  const { keyField = "", expiryField = "", seenKeys = requestKeys(), database, warnings } = options;
+  const { keyField = "", seenKeys = requestKeys(), database } = options;
   if (database !== undefined)
     throw new HutchError("bad-request", "Cannot select a database: the input is no dump of Redis");
   const keyed =
-    keyField === "" ? undefined : new KeyedRows(keyField, expiryField, seenKeys, warnings);
+    keyField === "" ? undefined : new KeyedRows(keyField, seenKeys, options);
   for await (const rows of batches) {
     const records = keyed === undefined ? rows : rows.flatMap((row) => keyed.recordsOf(row));
     yield records.map((row) => withUnsetExpiryRead(row, options.epochExpiry));

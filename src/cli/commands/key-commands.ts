@@ -217,6 +217,7 @@ export const KEY_COMMANDS: Commands = {
         lastList("--skip-columns"),
       )
       .option("--key <FIELD>", "the field with the key: id, user.id or user,day")
+      .option("--allow-slashes", "any field of --key may contain a slash")
       .option("--expiry-field <FIELD>", "the field with the expiry")
       .addOption(
         new Option("--epoch-expiry <MEANING>", "of an expiry on or before 1970-01-01").choices([

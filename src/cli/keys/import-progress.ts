@@ -63,6 +63,7 @@ export async function bookmarkOf(
     quoting,
     options["crdt"] && "crdt",
     options["epochExpiry"],
+    options["allowSlashes"] && "slashes",
   ].filter(Boolean);
   const way = [format, mode, encoding, skipColumns, key, ...further].join(" ");
   const { path, size, ctimeMs } = fingerprint;

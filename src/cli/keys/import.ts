@@ -159,6 +159,7 @@ function rowOptionsOf(
     quoting: QUOTINGS.find((quoting) => quoting === options["quoting"]),
     skipColumns: String(skipColumns ?? "").split(","),
     keyField: String(key ?? ""),
+    allowsSlashes: options["allowSlashes"] === true,
     expiryField: String(expiryField ?? ""),
     epochExpiry: EPOCH_EXPIRIES.find((meaning) => meaning === options["epochExpiry"]),
     database: numberIfGiven(options, "database", undefined, 0),

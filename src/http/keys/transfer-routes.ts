@@ -106,6 +106,7 @@ export const IMPORT_QUERY = z.object({
     .string()
     .optional()
     .describe("the fields that form the key, such as `id` or `user,day`; the row is the value"),
+  "allow-slashes": spelledSwitch().optional().describe("any field of `key` may contain a slash"),
   "expiry-field": z.string().optional().describe("with `key`, the field with the expiry"),
   "epoch-expiry": z
     .enum(EPOCH_EXPIRIES)
@@ -499,6 +500,7 @@ function rowOptionsOf(exchange: Exchange): RowOptions {
     escape: exchange.query.word("escape", ESCAPES),
     quoting: exchange.query.word("quoting", QUOTINGS),
     keyField: named("key"),
+    allowsSlashes: exchange.query.flag("allow-slashes"),
     expiryField: named("expiry-field"),
     epochExpiry: exchange.query.word("epoch-expiry", EPOCH_EXPIRIES),
     database: databaseOf(named("database")),

@@ -364,3 +364,17 @@ test("an unset expiry loses no key in silence, and never expires in a bucket wit
   expect(await report("")).toMatchObject({ imported: 1, failed: 1 });
   expect(await report("&epoch-expiry=expired")).toMatchObject({ failed: 0, expired: 1 });
 });
+
+test("only the last part of a key may have a slash, unless an option allows it", async () => {
+  const input = "team,id\nacme,a/b\nacme/hr,1\n";
+  const { text, keys } = await posted(input, "key=team,id");
+  expect(Object.keys(keys)).toEqual(["acme/a/b"]);
+  expect(JSON.parse(text).errors).toMatchObject([
+    { line: 3, key: "acme/hr/1", detail: expect.stringContaining("--allow-slashes") },
+  ]);
+  for (const allowed of [
+    await posted(input, "key=team,id&allow-slashes=1"),
+    await imported(file(input), "--key", "team,id", "--allow-slashes"),
+  ])
+    expect(Object.keys(allowed.keys)).toEqual(["acme/a/b", "acme/hr/1"]);
+});
