@@ -11,6 +11,7 @@
  */
 import { attempt } from "../base/errors.ts";
 import { isObject, plainItem } from "./dynamodb-item.ts";
+import { requestAdvice } from "./dynamodb-request.ts";
 
 /** Each of these members says that items are missing, unless it is empty. */
 const CONTINUATIONS: readonly string[] = ["LastEvaluatedKey", "NextToken", "UnprocessedKeys"];
@@ -78,5 +79,5 @@ export function dynamoDbAdvice(row: unknown): string {
   if ("manifestFilesS3Key" in row || "dataFileS3Key" in row)
     return "; this is a manifest of DynamoDB, so give its folder to `hutch import`";
   if (isObject(row["Responses"])) return "; select one table, as with `jq .Responses.TABLE`";
-  return Array.isArray(row["Items"]) ? "; `jq .Items` selects the items of a scan" : "";
+  return Array.isArray(row["Items"]) ? "; `jq .Items` selects the items of a scan" : requestAdvice(row);
 }

@@ -1,5 +1,6 @@
 /** What an import has read differently than its user may expect. No record fails because of it. */
 import { CopyTextSigns } from "./copy-text.ts";
+import type { Row } from "./row.ts";
 
 const NUMBER = /^(-?)(\d+)(?:\.\d+)?$/;
 /** Further keys are only counted. */
@@ -25,9 +26,19 @@ export class ImportWarnings {
   #incompleteKeyCount = 0;
   readonly #garbledKeys: string[] = [];
   #garbledCount = 0;
+  #isEmpty = false;
 
   constructor(nowMs: number) {
     this.nowMs = nowMs;
+  }
+
+  /** Passes the rows of the whole input on, and notices if there is none. */
+  async *watching(batches: AsyncIterable<readonly Row[]>): AsyncGenerator<readonly Row[]> {
+    this.#isEmpty = true;
+    for await (const rows of batches) {
+      this.#isEmpty &&= rows.length === 0;
+      yield rows;
+    }
   }
 
   seeGarbledValue(key: string): void {
@@ -55,6 +66,7 @@ export class ImportWarnings {
   texts(): string[] {
     const { laterVersion, ignoredTtlCount: count } = this;
     const texts: string[] = [];
+    if (this.#isEmpty) texts.push("the input is empty: it has no records, so nothing was imported");
     if (laterVersion !== undefined)
       texts.push(
         `the dump has the unknown version ${laterVersion}; compare some keys with the server's`,

@@ -8,11 +8,12 @@
  * A field may be spelled otherwise in the row, as `User ID` for `user_id`, if only one of its fields fits.
  * A row whose key an earlier row had is refused, because it would overwrite that row.
  * So is one with a slash before the last part of its key, because the prefix `acme/` would list the rows of `acme/hr`.
- * A row without the key may still be an item of DynamoDB, or a response with several (`dynamodb-response.ts`).
+ * A row without the key may still be an item of DynamoDB, or a response or a request with several.
  */
 import { HutchError, attempt } from "../base/errors.ts";
 import { parseInstant, rfc3339 } from "../base/text/dates.ts";
 import { dynamoDbItem, isObject, plainItem } from "./dynamodb-item.ts";
+import { batchItems } from "./dynamodb-request.ts";
 import { dynamoDbAdvice, dynamoDbResponse } from "./dynamodb-response.ts";
 import { literalAt, numberText } from "./number-text.ts";
 import { type Row, refusedRow } from "./row.ts";
@@ -96,7 +97,7 @@ export class KeyedRows {
     const response = dynamoDbResponse(given);
     if (response === undefined) {
       const item = plainItem(given);
-      return item === undefined ? undefined : [item];
+      return item === undefined ? batchItems(given) : [item];
     }
     const { items, continuation } = response;
     this.#unfinished = continuation === undefined ? undefined : unfinished(line, continuation);

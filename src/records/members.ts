@@ -12,6 +12,7 @@
  * means that a member was not given, except in `ifMatch`: a condition must not vanish that way.
  */
 import { HutchError, type RestCode, attempt } from "../base/errors.ts";
+import { hasWrites } from "./dynamodb-request.ts";
 import { keyInText } from "./failed-key.ts";
 import { type Steps, atOnce, longString, shortString } from "./json-walk.ts";
 import { keyAdvice } from "./key-advice.ts";
@@ -48,8 +49,8 @@ export type Members = {
 const OF_LISTINGS: readonly string[] = ["etag", "size", "siblings", "context"];
 /** An exported record has its own. */
 const OF_VALUES: readonly string[] = ["contentType", "contentEncoding", "meta", "ttl", "expiresAt"];
-/** The members that hold the items in DynamoDB's exports and responses. */
-const OF_DYNAMODB: readonly string[] = ["Item", "Items", "Responses"];
+/** Members of DynamoDB's exports, responses and requests. */
+const OF_DYNAMODB: readonly string[] = ["Item", "Items", "Responses", "TableName", "TransactItems", "Put"];
 /** More than the metadata of a key can take, however it is escaped. */
 const META_LENGTH_MAX = 64 * 1024;
 /** Characters of a bad member in its message. */
@@ -70,7 +71,7 @@ export function* memberSteps(json: string): Steps<Members> {
     if (isOmitted || (isListed && OF_LISTINGS.includes(name))) continue;
     const isString = text.startsWith('"');
     const string = isString ? (shortString(text) ?? (yield* longString(text))) : undefined;
-    if (!take(members, name, text, string)) throw unknownField(name, [...texts.keys()]);
+    if (!take(members, name, text, string)) throw unknownField(name, texts);
   }
   const hasValue = (members.value ?? members.valueB64) !== undefined;
   if (Number(hasValue) + Number("record" in members) + Number("patch" in members) > 1)
@@ -173,10 +174,11 @@ function take(members: Members, name: string, text: string, string: string | und
   }
 }
 
-function unknownField(name: string, names: readonly string[]): HutchError {
-  const advice = OF_DYNAMODB.includes(name)
+function unknownField(name: string, texts: ReadonlyMap<string, string>): HutchError {
+  const isOfDynamoDb = OF_DYNAMODB.includes(name) || texts.values().some(hasWrites);
+  const advice = isOfDynamoDb
     ? "for items of DynamoDB, name their key, as in --key id (in a request ?key=id)"
-    : keyAdvice(names);
+    : keyAdvice([...texts.keys()]);
   return refusal(
     "unknown-field",
     `unknown field ${JSON.stringify(name.slice(0, SHOWN_MAX))}; ${advice}`,

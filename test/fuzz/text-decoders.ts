@@ -408,6 +408,8 @@ const files: readonly Decoder[] = [
       '{"Item":{"id":{"N":"+.5"},"at":{"L":[{"M":{"day":{"S":"b"},"on":{"BOOL":true}}}]}}}',
       '{"Items":[{"id":{"S":"a"},"at.0.day":{"N":"1"},"ttl":{"N":"1900000000"}},{"n":{"NS":["1"]}}],"NextToken":"a"}',
       '{"Responses":{"t":[{"id":{"S":"a"}}]},"UnprocessedKeys":{}}{"Responses":[{"Item":{}},{}]}',
+      '{"t":[{"PutRequest":{"Item":{"id":{"S":"a"},"at.0.day":{"N":"1"}}}}]}{"t":[{"DeleteRequest":{}}]}',
+      '{"id":"a","at.0.day":1,"ttl":{"$date":-62135596800000}}{"id":"b","at.0.day":1,"ttl":"1970-01-01T00:00Z"}',
       "id,at.0.day\na,1\na,1\n",
     ),
     decode: (input) =>

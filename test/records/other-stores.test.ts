@@ -67,6 +67,25 @@ test.each([
   expect(await read(text)).toEqual(expected);
 });
 
+const PUT = `{"PutRequest":{"Item":${A}}}`;
+const TRANSACTED = `{"Put":{"TableName":"TABLE","Item":${A}}}`;
+
+test.each([
+  [`{"TABLE":[${PUT}]}`, a],
+  [`{"RequestItems":{"TABLE":[${PUT}]},"ReturnConsumedCapacity":"NONE"}`, a],
+  [`{"TABLE":[${PUT}],"other":[${PUT}]}`, saying(".PutRequest | values")],
+  [`{"RequestItems":{"TABLE":[{"DeleteRequest":{}},${PUT}]}}`, saying(".PutRequest | values")],
+  [`[${TRANSACTED}]`, saying("select(.TableName?")],
+  [`{"TransactItems":[${TRANSACTED}]}`, saying("select(.TableName?")],
+  [`{"TableName":"TABLE","Item":${A}}`, saying("select(.TableName?")],
+])("the request %s is imported, or names its remedy", async (text, expected) => {
+  const indented = JSON.stringify(JSON.parse(text), null, 2);
+  for (const spelled of [text, indented]) {
+    expect(await read(spelled)).toEqual([expected]);
+    await expect(read(spelled, { keyField: "" })).rejects.toThrow("DynamoDB, name their key");
+  }
+});
+
 test("a scan may be longer than a record, and its items have their own lines", async () => {
   const items = Array.from({ length: 100 }, (_, id) => ({ id: { N: `${id}` } }));
   const scan = JSON.stringify({ ConsumedCapacity: null, Count: 100, Items: items }, null, 1);

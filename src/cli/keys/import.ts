@@ -77,7 +77,7 @@ export async function importFile(bucket: string, file: string, options: Options)
   const sink = new ImportSink(nodes.given, bucket, modeOf(options), source, bookmark, place);
   try {
     await new Pipeline(nodes, sink)
-      .run(linesFrom(source.rows(reading), place, options))
+      .run(linesFrom(reading.warnings.watching(source.rows(reading)), place, options))
       .finally(() => sink.stop());
   } catch (error) {
     if (sink.hasIncrements && !bookmark.isKept)

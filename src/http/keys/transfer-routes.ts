@@ -282,7 +282,7 @@ class Import {
     const takesPages = exchange.services.kv.backups?.takesPages(this.#bucket) === true;
     const slice = turns.begin();
     try {
-      for await (const rows of readRows(bodies.chunks(exchange), options)) {
+      for await (const rows of this.warnings.watching(readRows(bodies.chunks(exchange), options))) {
         if (slice.isOver) await slice.next();
         for (const row of rows) {
           if (slice.isOver) await slice.next();

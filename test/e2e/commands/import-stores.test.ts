@@ -346,14 +346,13 @@ test("the text of PostgreSQL's COPY gets one warning, and none with the options 
 test("an unset expiry loses no key in silence, and never expires in a bucket with a ttl", async () => {
   const input = "id,end\ngo,0001-01-01T00:00:00Z\nunix,1970-01-01T00:00:00Z\n";
   const bucket = newName();
-  await fetch(`${store.url}/v1/buckets/${bucket}`, { method: "PUT", body: '{"ttl":"1h"}' });
+  expectExit(await store.run("buckets", "set", bucket, "--ttl", "1h"), 0);
   const run = (...args: string[]) =>
     store.run("import", bucket, file(input), "--key", "id", "--expiry-field", "end", ...args);
   const expiryOf = async (key: string) => {
     const response = await fetch(`${store.url}/v1/kv/${bucket}/${key}`);
     return response.ok ? response.headers.get("X-Expires-At") : response.status;
   };
-  expect((await store.run("buckets", "get", bucket)).stdout).toMatch(/ttl.*(1 ?h|60 min|3600)/);
   expect(expectExit(await run(), 78).stderr).toMatch(/--epoch-expiry never.*"unix"/);
   expect(expectExit(await run("--epoch-expiry", "expired"), 0).stderr).toContain("left out 1 key");
   expect([await expiryOf("go"), await expiryOf("unix")]).toEqual([null, 404]);
@@ -377,4 +376,13 @@ test("only the last part of a key may have a slash, unless an option allows it",
     await imported(file(input), "--key", "team,id", "--allow-slashes"),
   ])
     expect(Object.keys(allowed.keys)).toEqual(["acme/a/b", "acme/hr/1"]);
+});
+
+test("an input without records says that it is empty", async () => {
+  for (const input of ["", " \n", "[]", "key,value\n", gzipSync("")])
+    expect(JSON.parse((await posted(input)).text).warnings).toEqual([
+      expect.stringContaining("is empty"),
+    ]);
+  for (const path of [file(""), folder({ "unwritten.txt": undefined })])
+    expect((await imported(path)).stderr).toContain("the input is empty");
 });
