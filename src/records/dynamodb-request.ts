@@ -13,8 +13,7 @@ import { isObject, plainItem } from "./dynamodb-item.ts";
 /** The members of a batch beside `RequestItems`. */
 const OPTIONS: readonly string[] = ["ReturnConsumedCapacity", "ReturnItemCollectionMetrics"];
 /** The start of the member of a batch that has its writes. */
-const WRITES =
-  /^(?:\{\s*"[^"]{1,2048}"\s*:\s*)?\[\s*\{\s*"(?:Put|Delete)Request"/;
+const WRITES = /^(?:\{\s*"[^"]{1,2048}"\s*:\s*)?\[\s*\{\s*"(?:Put|Delete)Request"/;
 
 /** As plain JSON; `undefined` for a row that is no batch of puts into one table. */
 export function batchItems(row: unknown): readonly string[] | undefined {
@@ -42,7 +41,9 @@ export function requestAdvice(row: Readonly<Record<string, unknown>>): string {
     (writes) => Array.isArray(writes) && (writes[0]?.PutRequest ?? writes[0]?.DeleteRequest),
   );
   if (isBatch) return selecting(`(.RequestItems // .)["TABLE"][].PutRequest | values`);
-  const namesTable = [row, ...Object.values(row)].some((part) => isObject(part) && "TableName" in part);
+  const namesTable = [row, ...Object.values(row)].some(
+    (part) => isObject(part) && "TableName" in part,
+  );
   if (!namesTable && !("TransactItems" in row)) return "";
   return selecting(`.. | select(.TableName? == "TABLE" and .Item) | {Item}`);
 }

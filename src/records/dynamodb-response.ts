@@ -79,5 +79,7 @@ export function dynamoDbAdvice(row: unknown): string {
   if ("manifestFilesS3Key" in row || "dataFileS3Key" in row)
     return "; this is a manifest of DynamoDB, so give its folder to `hutch import`";
   if (isObject(row["Responses"])) return "; select one table, as with `jq .Responses.TABLE`";
-  return Array.isArray(row["Items"]) ? "; `jq .Items` selects the items of a scan" : requestAdvice(row);
+  return Array.isArray(row["Items"])
+    ? "; `jq .Items` selects the items of a scan"
+    : requestAdvice(row);
 }

@@ -50,7 +50,14 @@ const OF_LISTINGS: readonly string[] = ["etag", "size", "siblings", "context"];
 /** An exported record has its own. */
 const OF_VALUES: readonly string[] = ["contentType", "contentEncoding", "meta", "ttl", "expiresAt"];
 /** Members of DynamoDB's exports, responses and requests. */
-const OF_DYNAMODB: readonly string[] = ["Item", "Items", "Responses", "TableName", "TransactItems", "Put"];
+const OF_DYNAMODB: readonly string[] = [
+  "Item",
+  "Items",
+  "Responses",
+  "TableName",
+  "TransactItems",
+  "Put",
+];
 /** More than the metadata of a key can take, however it is escaped. */
 const META_LENGTH_MAX = 64 * 1024;
 /** Characters of a bad member in its message. */

@@ -90,8 +90,7 @@ export async function* withKeys(
   const { keyField = "", seenKeys = requestKeys(), database } = options;
   if (database !== undefined)
     throw new HutchError("bad-request", "Cannot select a database: the input is no dump of Redis");
-  const keyed =
-    keyField === "" ? undefined : new KeyedRows(keyField, seenKeys, options);
+  const keyed = keyField === "" ? undefined : new KeyedRows(keyField, seenKeys, options);
   for await (const rows of batches) {
     const records = keyed === undefined ? rows : rows.flatMap((row) => keyed.recordsOf(row));
     yield records.map((row) => withUnsetExpiryRead(row, options.epochExpiry));

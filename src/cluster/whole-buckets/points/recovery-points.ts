@@ -39,7 +39,13 @@ import type { ChangeFeed } from "../watching/change-feed.ts";
 import { type FeedPosition, positionAt } from "../watching/changes-message.ts";
 import { type ChangedState, ChangedStates, type NodeSpan } from "./changed-states.ts";
 import { PointAnswers } from "./point-answers.ts";
-import { POINT_QUESTION, POSITION, POSITIONS, type PointQuestion, type Positions } from "./point-messages.ts";
+import {
+  POINT_QUESTION,
+  POSITION,
+  POSITIONS,
+  type PointQuestion,
+  type Positions,
+} from "./point-messages.ts";
 import { PointRound, tooOld } from "./point-round.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 
@@ -71,7 +77,8 @@ export class RecoveryPoints implements RecoveryPointApi {
     const round = new PointRound(this.#node, this.#answers);
     const members = [...round.view.planned.keys()];
     const earlier = new Map(before?.nodes.map(({ node, since, until }) => [node, until ?? since]));
-    const question = (node: NodeId): PointQuestion => this.#positionQuestion(node, earlier.get(node));
+    const question = (node: NodeId): PointQuestion =>
+      this.#positionQuestion(node, earlier.get(node));
     const reached = await round.ask(members, question, POSITION.decode);
     if (!round.hasQuorums(reached, DEFAULT_BUCKET_PROPERTIES.n)) throw round.unavailable();
     const drained = await round.ask(

@@ -9,7 +9,13 @@
  * that start has found less, or the position's generation is missing. Later writes and starts change neither.
  */
 import { CorruptionError, attempt, messageOf } from "../../../base/errors.ts";
-import { type ValueOf, list, message, struct, varint } from "../../../base/encoding/message-table.ts";
+import {
+  type ValueOf,
+  list,
+  message,
+  struct,
+  varint,
+} from "../../../base/encoding/message-table.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
