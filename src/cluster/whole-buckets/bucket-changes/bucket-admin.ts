@@ -43,7 +43,7 @@ import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Listing } from "../listing/listing.ts";
 import { continuesTimeline } from "../../keys/strong/continues-timeline.ts";
-import { firstKeyPage, isProvenEmpty } from "../listing/proven-empty.ts";
+import { firstKeyPage, holdsKeys, isProvenEmpty } from "../listing/proven-empty.ts";
 
 /** A term of strong keys is a second long, and counters lag behind the clock by a part of gc-delay. */
 export const STRONG_GC_DELAY_MS_MIN = 10_000;
@@ -336,7 +336,7 @@ export class BucketAdmin {
   }
 
   private async expectCacheable(name: string): Promise<void> {
-    if (!(await isProvenEmpty(this.listing, this.node.buckets.served(name))))
+    if (await holdsKeys(this.listing, this.node.buckets.served(name)))
       throw notEmpty(`make bucket "${name}" a cache: it holds keys; use a new bucket`);
   }
 
@@ -411,7 +411,7 @@ export class BucketAdmin {
     wanted: BucketProperties,
   ): Promise<void> {
     if (!wanted.strong) {
-      if (await isProvenEmpty(this.listing, this.node.buckets.served(name))) return;
+      if (!(await holdsKeys(this.listing, this.node.buckets.served(name)))) return;
       throw notEmpty(`change "strong": bucket "${name}" holds keys; use a new bucket`);
     }
     if (this.strongObstacle !== undefined) throw notStrong(this.strongObstacle);
@@ -512,7 +512,7 @@ export class BucketAdmin {
         "link-conflict",
         `Cannot delete bucket "${name}": it is linked to other clusters; set "links" to [] first`,
       );
-    if (bucket.kind.isDurable && !(await isProvenEmpty(this.listing, bucket)))
+    if (bucket.kind.isDurable && (await holdsKeys(this.listing, bucket)))
       throw notEmpty(`delete bucket "${name}": it holds keys; delete them first`);
     const settledMs = horizon.settledMs(this.node.nowMs());
     buckets.expectRoomForDeletion(name, hlcOfWallMs(settledMs));

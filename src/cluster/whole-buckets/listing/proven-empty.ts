@@ -1,4 +1,5 @@
 /** Whether a bucket is empty for certain. */
+import { HutchError } from "../../../base/errors.ts";
 import { FIRST_PAGE, type ListPage, type ListRequest } from "../../../quorum/operation.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { Listing } from "./listing.ts";
@@ -9,6 +10,16 @@ const FIRST_KEY: ListRequest = { ...FIRST_PAGE, limit: 1 };
 export async function isProvenEmpty(listing: Listing, bucket: Bucket): Promise<boolean> {
   const { keys, isPartial } = await firstKeyPage(listing, bucket);
   return keys.length === 0 && !isPartial;
+}
+
+/** @throws HutchError `unavailable` if no live key was found, and a part of the bucket could not be read */
+export async function holdsKeys(listing: Listing, bucket: Bucket): Promise<boolean> {
+  const { keys, isPartial } = await firstKeyPage(listing, bucket);
+  if (keys.length > 0 || !isPartial) return keys.length > 0;
+  throw new HutchError(
+    "unavailable",
+    `Cannot tell whether bucket "${bucket.name}" is empty: a part of it cannot be read; retry when its replicas are up`,
+  );
 }
 
 /** Follows empty pages up to the first live key, the first gap or the end. */

@@ -87,6 +87,22 @@ test("kind change: it is refused while a node is down, and the bucket takes writ
   expect(cluster.json(1, "/v1/buckets/b")).toMatchObject({ strong: false });
 });
 
+test("kind change: a bucket that cannot be read is not said to hold keys", () => {
+  const cluster = formed("two down");
+  setBucket(cluster, 0, "strong", STRONG);
+  setBucket(cluster, 0, "plain", { ttl: 60 });
+  for (const index of [1, 2]) cluster.crash(index);
+  cluster.world.run(20_000);
+  const answers = [
+    setBucket(cluster, 0, "new", CACHE),
+    setBucket(cluster, 0, "new", STRONG),
+    setBucket(cluster, 0, "strong", { strong: false }),
+    cluster.request(0, "/v1/buckets/strong", { method: "DELETE" }),
+    cluster.request(0, "/v1/buckets/plain", { method: "DELETE" }),
+  ];
+  expect(answers.map(codeOf)).toEqual(answers.map(() => "503 unavailable"));
+});
+
 test("kind change: a write that exists only as a hint makes the bucket not empty", () => {
   const cluster = formed("hint");
   put(cluster, 0, "k", "x");
