@@ -249,6 +249,25 @@ describe("memory", () => {
     expect(client.ask(["EXISTS", "new", ...keys], "SET small 1")).toEqual([20, "OK"]);
   });
 
+  test("a response without room is safe to retry only if its commands have only read", () => {
+    const { memory, clientOf, http } = site();
+    clientOf("admin").ask(["SET", "v", "v".repeat(60_000)], ["SET", "w", "\x01".repeat(60_000)]);
+    memory.freeBytes = 100_000;
+    const reads = times(4, () => ["GET", "v"]);
+    const problemOf = (path: string, body: unknown) => {
+      const { status, text } = http("admin", `/redis/app${path}`, body);
+      const { retry, error } = JSON.parse(text);
+      return [status, retry, error.split(" ")[0]];
+    };
+    const unknown = [504, "safe-with-idempotency-key", "INDETERMINATE"];
+    for (const path of ["/pipeline", "/multi-exec"]) {
+      expect(problemOf(path, reads)).toEqual([503, "safe", "UNAVAILABLE"]);
+      expect(problemOf(path, [["INCR", "n"], ...reads])).toEqual(unknown);
+    }
+    expect(problemOf("", ["GETDEL", "w"])).toEqual(unknown);
+    expect(clientOf("admin").ask("GET n", "EXISTS w")).toEqual(["2", 0]);
+  });
+
   test("near the limit, writes are refused and deletions are not", () => {
     memory.isOver = true;
     expect(client.ask("SET other 1", "DEL other")).toEqual([refusal("near its memory limit"), 0]);

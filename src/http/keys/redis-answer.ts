@@ -1,8 +1,11 @@
 /** Replies as the clients of Upstash read them. A long response is built in slices, and reserves memory. */
 import { joinBytes, utf8, utf8Text } from "../../base/bytes.ts";
+import { HutchError } from "../../base/errors.ts";
 import { bytesOfText } from "../../redis/byte-text.ts";
+import { isReading } from "../../redis/commands/command-table.ts";
 import { operationOf } from "../../redis/connection/client-gate.ts";
 import { redisCodeOf } from "../../redis/connection/node-failure.ts";
+import { mayWriteMany } from "../../redis/many-keys.ts";
 import {
   CommandError,
   Failure,
@@ -20,7 +23,7 @@ import type { Exchange } from "../exchange/exchange.ts";
 import { problemDocument } from "../text/problem.ts";
 
 /** The outcome of one command. */
-export type Settled = { readonly status: number } & (
+export type Settled = { readonly status: number; readonly mayHaveWritten?: boolean } & (
   { readonly reply: Reply } | { readonly error: string }
 );
 
@@ -36,20 +39,38 @@ export async function settled(
 ): Promise<Settled> {
   const name = words[0]!.toUpperCase();
   const observed = exchange.services.commands.begin(exchange, name, operationOf(name));
+  const mayHaveWritten = mayWrite(name);
   try {
-    return { status: 200, reply: await run() };
+    return { status: 200, mayHaveWritten, reply: await run() };
   } catch (thrown) {
     observed.fail(thrown);
-    if (thrown instanceof CommandError) return { status: 400, error: thrown.message };
+    if (thrown instanceof CommandError) return { status: 400, mayHaveWritten, error: thrown.message };
     const { status, code, detail } = problemDocument(thrown, exchange);
     exchange.problem = code;
-    return { status, error: `${redisCodeOf(thrown)} ${detail}` };
+    return { status, mayHaveWritten, error: `${redisCodeOf(thrown)} ${detail}` };
   } finally {
     observed.end();
   }
 }
 
-/** @param settled a list for a pipeline or a transaction @throws HutchError `overloaded` */
+/** @param name in capitals */
+export function mayWrite(name: string): boolean {
+  return !isReading(name) && mayWriteMany(name);
+}
+
+/** A failure after a write must not pass for a refusal, which the client would repeat. */
+export function replyLost(cause: Error): HutchError {
+  return new HutchError(
+    "write-indeterminate",
+    `Cannot send the reply of a write that has run, so read its key before you repeat it (${cause.message})`,
+    { cause },
+  );
+}
+
+/**
+ * @param settled a list for a pipeline or a transaction
+ * @throws HutchError `overloaded`, or `write-indeterminate` if a command may have written
+ */
 export async function answerOf(
   exchange: Exchange,
   settled: Settled | readonly Settled[],
@@ -81,6 +102,9 @@ export async function answerOf(
       "Upstash-Sync-Token": exchange.id,
     };
     return bytesAnswer(exchange, "status" in settled ? settled.status : 200, body, headers);
+  } catch (thrown) {
+    const hasWrite = [settled].flat().some(({ mayHaveWritten }) => mayHaveWritten === true);
+    throw hasWrite && thrown instanceof HutchError ? replyLost(thrown) : thrown;
   } finally {
     room.release(takenBytes);
   }

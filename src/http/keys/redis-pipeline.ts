@@ -11,10 +11,10 @@ import { GatheredReplies } from "../../redis/connection/gathered-replies.ts";
 import { queuedBytesOf, sizeRefusal } from "../../redis/connection/open-transaction.ts";
 import { type Outcome, Transaction } from "../../redis/connection/transaction.ts";
 import { CrossSlot } from "../../redis/cross-slot.ts";
-import { type Reply, ReplyRoom, textBytesOf } from "../../redis/reply.ts";
+import { CommandError, type Reply, ReplyRoom, textBytesOf } from "../../redis/reply.ts";
 import { asOperations } from "../exchange/admitted-request.ts";
 import type { Exchange } from "../exchange/exchange.ts";
-import { type Settled, answerOf, settled } from "./redis-answer.ts";
+import { type Settled, answerOf, mayWrite, replyLost, settled } from "./redis-answer.ts";
 
 type Commands = readonly (readonly string[])[];
 
@@ -41,7 +41,8 @@ export async function runPipeline(
       settled(exchange, words, async () => {
         chargeCommand(exchange, outcomes.length + at);
         const run = (): Promise<Reply> => queue.run(words);
-        return replies.take(await (at > lastWriteAt ? gathered.read(run, textBytesOf) : run()));
+        const reply = await (at > lastWriteAt ? gathered.read(run, textBytesOf) : run());
+        return kept(replies, words, reply);
       }),
     );
     return Promise.all(running);
@@ -60,6 +61,14 @@ export async function runPipeline(
   } finally {
     gathered.release();
     room.release(takenBytes);
+  }
+}
+
+function kept(replies: ReplyRoom, [name]: readonly string[], reply: Reply): Reply {
+  try {
+    return replies.take(reply);
+  } catch (thrown) {
+    throw thrown instanceof CommandError && mayWrite(name!.toUpperCase()) ? replyLost(thrown) : thrown;
   }
 }
 
