@@ -26,6 +26,12 @@ export const BUCKETS: readonly PlantedBug[] = [
     replace: "const bucket = node.buckets.served(bucketName);\n    const request",
   }),
   bugOfTest(
+    "inspection-misses-late-record",
+    "A member votes for a change of kind although a record has arrived since its scan.",
+    ["cluster/local/buckets/kind-change.test.ts", "reaches a member after its scan"],
+    ["cluster/whole-buckets/bucket-changes/kind-voter", "&& after !== undefined", "&& false"],
+  ),
+  bugOfTest(
     "old-default-blames-client",
     "A write without a level gets HTTP 400 if its bucket has just become strong.",
     ["cluster/local/buckets/kind-change.test.ts", "may be retried"],

@@ -75,6 +75,10 @@ export class BucketFences {
     return this.#fences.has(bucket);
   }
 
+  on(bucket: string): Fence | undefined {
+    return this.#fences.size === 0 ? undefined : this.#fences.get(bucket);
+  }
+
   isInDoubt(bucket: string): boolean {
     return this.#fences.get(bucket)?.isInDoubt === true;
   }

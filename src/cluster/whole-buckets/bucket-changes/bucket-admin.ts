@@ -7,6 +7,7 @@
  */
 import { HutchError } from "../../../base/errors.ts";
 import { EMPTY_BYTES, hex, utf8Text } from "../../../base/bytes.ts";
+import { Semaphore } from "../../../base/concurrency/semaphore.ts";
 import { formatSizeBytes } from "../../../base/text/spellings.ts";
 import { isManifest } from "../../../causality/large-value.ts";
 import { liveValues } from "../../../causality/restore-plan.ts";
@@ -54,6 +55,11 @@ const ATTEMPTS_MAX = 8;
  */
 const COPIES_WAIT_MS = 8000;
 const COPIES_POLL_MS = 50;
+/**
+ * The changes of kind that this node proposes at once. Each makes every member scan and sync, and too many would let
+ * healthy members miss their timeouts. The others wait; each is an admitted request, or one of `automatic-kind.ts`.
+ */
+export const KIND_CHANGES_MAX = 4;
 
 /** A request to set properties. */
 interface Setting {
@@ -64,6 +70,8 @@ interface Setting {
   readonly stamp?: BucketStamp | undefined;
   /** A higher n is accepted even if its replicas cannot fit. */
   readonly isForced?: boolean;
+  /** A quorum has just shown that the bucket may become strong. */
+  readonly isScanned?: boolean;
 }
 
 export class BucketAdmin {
@@ -75,6 +83,7 @@ export class BucketAdmin {
   private readonly voter: KindVoter;
   private readonly exchange: BucketExchange;
   private readonly layouts: LayoutManager | undefined;
+  readonly #kindChanges = new Semaphore(KIND_CHANGES_MAX);
 
   /** @param layouts undefined on a single node */
   constructor(
@@ -138,7 +147,7 @@ export class BucketAdmin {
   async makeStrongUnlessChosen(name: string): Promise<"decided" | "occupied"> {
     const { buckets } = this.node;
     let isOccupied = false;
-    await this.retrying(name, async () => {
+    const attempt = async (): Promise<boolean> => {
       const [base, before] = [buckets.entryOf(name), this.propertiesOf(name)];
       if (before.strong || before.kindChosen === true) return true;
       const hasKeys = await this.isOccupied(name);
@@ -148,14 +157,15 @@ export class BucketAdmin {
       buckets.expectAutomaticRoom(name);
       // The change is no operator's, so the stamp keeps saying who has set the other properties (`takesSaved`).
       const stamp = buckets.takesSaved(name, 0) ? { ...FIRST_STAMP, hlc: this.node.tick() } : base;
-      const setting = { name, mode: "patch", properties: AUTOMATICALLY_STRONG, stamp } as const;
+      const setting = { name, mode: "patch", properties: AUTOMATICALLY_STRONG, stamp, isScanned: true } as const;
       return this.setKind(setting, before, { ...before, strong: true }).catch((thrown: unknown) => {
         // A write that the listing has missed, because it is recent or has reached no quorum.
         if (thrown instanceof HutchError && thrown.code === "bucket-not-empty")
           return (isOccupied = true);
         throw thrown;
       });
-    });
+    };
+    await this.retrying(name, () => this.#inTurn(name, attempt));
     return isOccupied ? "occupied" : "decided";
   }
 
@@ -181,6 +191,15 @@ export class BucketAdmin {
     throw kindIsChanging(name);
   }
 
+  /** Returns false, without the change, if another one of the bucket has come first during the wait. */
+  #inTurn(name: string, change: () => Promise<boolean>): Promise<boolean> {
+    const { buckets } = this.node;
+    const base = buckets.entryOf(name);
+    return this.#kindChanges.run(
+      async () => !buckets.fences.has(name) && buckets.entryOf(name) === base && change(),
+    );
+  }
+
   private async trySet(setting: Setting): Promise<boolean> {
     const { name, mode, properties } = setting;
     const before = this.propertiesOf(name);
@@ -189,8 +208,10 @@ export class BucketAdmin {
     if (wanted.cache !== null && (properties.n ?? 1) !== 1)
       throw badProperty("n", "1, as a cache has one replica of each key");
     if (kindOf(wanted) !== kindOf(before) || (wanted.strong && wanted.n !== before.n))
-      return (
-        (await this.changeNFirst(name, before, wanted)) && this.setKind(setting, before, wanted)
+      return this.#inTurn(
+        name,
+        async () =>
+          (await this.changeNFirst(name, before, wanted)) && this.setKind(setting, before, wanted),
       );
     await this.node.buckets.fences.hold(name, async () => {
       await this.expectPossible(setting, before, wanted);
@@ -296,7 +317,7 @@ export class BucketAdmin {
     if (wanted.cache !== null) await this.caches.line.settled();
     try {
       await this.expectPossible(setting, before, wanted);
-      if (isStrong) await this.expectStrong(name, before, wanted);
+      if (isStrong) await this.expectStrong(setting, before, wanted);
       if (wanted.cache !== null) await this.expectCacheable(name);
       if (before.cache !== null) await this.expectNothingCached(name);
     } catch (thrown) {
@@ -406,7 +427,7 @@ export class BucketAdmin {
    * or cease to be strong only while it is empty, and can become strong only with the tombstones of that timeline.
    */
   private async expectStrong(
-    name: string,
+    { name, isScanned }: Setting,
     before: BucketProperties,
     wanted: BucketProperties,
   ): Promise<void> {
@@ -415,7 +436,7 @@ export class BucketAdmin {
       throw notEmpty(`change "strong": bucket "${name}" holds keys; use a new bucket`);
     }
     if (this.strongObstacle !== undefined) throw notStrong(this.strongObstacle);
-    if (await this.mayBeStrong(name, wanted.n)) return this.expectFixedN(name, before, wanted);
+    if (isScanned === true || (await this.mayBeStrong(name, wanted.n))) return this.expectFixedN(name, before, wanted);
     throw notEmpty(
       `change "strong", or "n" of a strong bucket: bucket "${name}" holds keys, or tombstones ` +
         "that are not garbage-collected yet (gc-delay); use a new bucket",
@@ -452,7 +473,7 @@ export class BucketAdmin {
   async delete(name: string): Promise<void> {
     await this.retrying(name, async () => {
       if (this.node.buckets.served(name).kind.name !== "replicated")
-        return this.deleteWithKind(name);
+        return this.#inTurn(name, () => this.deleteWithKind(name));
       await this.node.buckets.fences.hold(name, () => this.deleteReplicated(name));
       return true;
     });

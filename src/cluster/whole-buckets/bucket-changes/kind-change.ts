@@ -3,8 +3,8 @@
  * read the keys of another, so no write may be acknowledged under the old kind once the bucket was found empty.
  *
  *   1. fence     every member refuses writes to the bucket, and waits for those in flight
- *   2. inspect   every member checks its replicas, hints and caches
- *   3. vote      every member checks again, since a hint may have moved, and stores the new entry as its vote
+ *   2. inspect   every member checks its replicas, hints and caches; all are asked again until each has finished
+ *   3. vote      every member checks what has arrived since, such as a hint, and stores the new entry as its vote
  *   4. lift      every member adopts the entry and serves the bucket again
  *
  * Invariant: the change is committed exactly when all members have voted for it. The voters can find that out without
@@ -26,9 +26,12 @@ import type {
 } from "../../local/buckets/fence-messages.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { isExpected } from "../../peers/topics.ts";
-import type { KindVoter } from "./kind-voter.ts";
+import { type KindVoter, isStillScanning } from "./kind-voter.ts";
 
 type NodeParts = NodeWith<"id" | "buckets" | "view" | "tick">;
+
+/** A round of a long inspection takes a second. After the last one the change fails with `unavailable`. */
+const INSPECTION_ROUNDS_MAX = 600;
 
 export interface KindChange {
   readonly bucket: string;
@@ -96,13 +99,24 @@ class Proposer {
       if (!(await this.#allAgree(members, fence)) || buckets.entryOf(bucket) !== base)
         return undefined;
     }
-    const inspect = { ...this.#attempt, kind: "inspect", allowed } as const;
-    if (!(await this.#allAgree(this.#members, inspect))) return undefined;
+    if (!(await this.#inspect())) return undefined;
     // Keys may have moved to a member that was inspected before they arrived.
     if (this.#node.view.readLayout.version !== layoutVersion) return undefined;
     const voters = this.#members.filter((member) => member !== id);
     const ballot = { ...this.#attempt, entry: await this.#change.propose(), voters };
     return (await this.#allAgree([id], { ...ballot, kind: "vote", allowed })) ? ballot : undefined;
+  }
+
+  /** Each round renews the fences of the members that have finished, and shows that all still respond. */
+  async #inspect(): Promise<boolean> {
+    const inspect = { ...this.#attempt, kind: "inspect", allowed: this.#change.allowed } as const;
+    for (let round = 1; ; round++) {
+      try {
+        return await this.#allAgree(this.#members, inspect);
+      } catch (thrown) {
+        if (!isStillScanning(thrown) || round === INSPECTION_ROUNDS_MAX) throw thrown;
+      }
+    }
   }
 
   async #decide(ballot: Ballot): Promise<boolean> {
@@ -134,8 +148,11 @@ class Proposer {
   /** Waits for all responses, so that no request is overtaken by the abort. */
   async #allAgree(members: readonly NodeId[], question: FenceQuestion): Promise<boolean> {
     const results = await Promise.allSettled(members.map((id) => this.#ask(id, question)));
-    for (const result of results) if (result.status === "rejected") throw result.reason;
-    return results.every((result) => result.status === "fulfilled" && result.value);
+    const failures = results.filter((result) => result.status === "rejected");
+    for (const { reason } of failures) if (!isStillScanning(reason)) throw reason;
+    if (results.some((result) => result.status === "fulfilled" && !result.value)) return false;
+    if (failures.length > 0) throw failures[0]!.reason;
+    return true;
   }
 
   async #ask(member: NodeId, question: FenceQuestion): Promise<boolean> {
@@ -152,7 +169,7 @@ class Proposer {
   }
 
   #failureOf(member: NodeId, thrown: unknown): unknown {
-    if (!isExpected(thrown) || member === this.#node.id) return thrown;
+    if (!isExpected(thrown) || isStillScanning(thrown) || member === this.#node.id) return thrown;
     if (!(thrown instanceof HutchError)) this.#fenced.delete(member);
     return this.#unavailable(member, `has failed to respond (${messageOf(thrown)})`);
   }

@@ -8,6 +8,7 @@
  * - A node that has not voted lifts its fence after `FENCE_LEASE_MS`. A node that has voted lifts it only when it knows
  *   the outcome, and after a commit only when the new entry is on its disk.
  */
+import { HutchError } from "../../../base/errors.ts";
 import type { Record } from "../../../causality/record.ts";
 import { isLive } from "../../../causality/restore-plan.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -24,7 +25,10 @@ import {
   type FenceQuestion,
 } from "../../local/buckets/fence-messages.ts";
 import type { Caches } from "../../keys/cache/caches.ts";
-import { holdsRecords } from "../listing/local-content.ts";
+import { hasHint } from "../listing/local-content.ts";
+import { Inspection } from "./inspection.ts";
+import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import type { RecordObserver } from "../../local/replica/record-writer.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { ask, isExpected, survey } from "../../peers/topics.ts";
 import { continuesTimeline } from "../../keys/strong/continues-timeline.ts";
@@ -32,17 +36,20 @@ import { continuesTimeline } from "../../keys/strong/continues-timeline.ts";
 const STEP_TIMEOUT_MS = 2000;
 /** The first node is fenced two steps before the next message reaches it. */
 const FENCE_LEASE_MS = 2 * STEP_TIMEOUT_MS + 1000;
+/** A longer scan goes on in the background, and the proposer asks again. */
+const SCAN_WAIT_MS = STEP_TIMEOUT_MS / 2;
 /** A change waits this long for another change of the same bucket. */
 const TURN_WAIT_MS = 1000;
 const TURN_POLL_MS = 5;
 
-type Inspection = Extract<FenceQuestion, { kind: "inspect" | "vote" }>;
+type ContentQuestion = Extract<FenceQuestion, { kind: "inspect" | "vote" }>;
 type Verdict = FenceAnswer["verdict"];
 export type Outcome = "committed" | "aborted" | "in-doubt";
 
 export class KindVoter {
   readonly #node: LocalNode;
   readonly #caches: Caches;
+  readonly #inspections = new WeakMap<Fence, Inspection>();
   #isStopped = false;
 
   constructor(node: LocalNode, caches: Caches) {
@@ -50,6 +57,22 @@ export class KindVoter {
     this.#caches = caches;
     node.data.state.afterDamage(VOTES, () => this.#loseVotes());
     node.data.state.afterRestore(VOTES, () => this.#loseVotes());
+    node.data.replica.writer.observers.push(this.#observer());
+  }
+
+  /** Keeps the inspections up to date. The records of a shipped SSTable are not shown, so it takes another scan. */
+  #observer(): RecordObserver {
+    const { fences } = this.#node.buckets;
+    return {
+      changing: (_batch, _partition, _n, _key, _before, after, bucket) => {
+        const fence = fences.on(bucket.name);
+        if (fence !== undefined && after !== undefined)
+          this.#inspections.get(fence)?.examine(decodeStored(after));
+      },
+      installed: () => {
+        for (const fence of fences.all) this.#inspections.delete(fence);
+      },
+    };
   }
 
   /** After a clock step, the wall clock is ahead of the time that the node trusts. */
@@ -171,7 +194,7 @@ export class KindVoter {
     }
     if (question.kind === "lift" || question.kind === "status") return this.#refuse(fence, "no");
     this.#expireAfter(fence, FENCE_LEASE_MS);
-    if (await this.#holdsMore(question)) return this.#refuse(fence, "occupied");
+    if (await this.#holdsMore(fence, question)) return this.#refuse(fence, "occupied");
     if (fences.of(question) !== fence) return "no";
     return question.kind === "vote" ? this.#vote(fence, question) : "yes";
   }
@@ -187,20 +210,39 @@ export class KindVoter {
     return "yes";
   }
 
-  async #holdsMore(question: Inspection): Promise<boolean> {
+  async #holdsMore(fence: Fence, question: ContentQuestion): Promise<boolean> {
     const { bucket: name, allowed } = question;
     if (allowed === "anything") return false;
     if (this.#caches.counts().some(({ bucket, keys }) => bucket === name && keys > 0)) return true;
     const bucket = this.#node.buckets.get(name);
-    return holdsRecords(this.#node, bucket, this.#obstacleTo(question));
+    if (await hasHint(this.#node, bucket, this.#obstacleTo(question))) return true;
+    const found = await this.#inspected(fence);
+    if (allowed === "nothing") return found.hasRecord;
+    const n = strongNOf(question);
+    return n === undefined ? found.hasLiveRecord : !found.allowsStrong(n);
   }
 
-  /** Only the vote says whether the bucket becomes strong, which not every tombstone allows. */
-  #obstacleTo(question: Inspection): (record: Record) => boolean {
+  /** @throws HutchError for which `isStillScanning` holds */
+  async #inspected(fence: Fence): Promise<Inspection> {
+    const { buckets, clock, work } = this.#node;
+    const { bucket } = fence.attempt;
+    const isWanted = (): boolean =>
+      buckets.fences.on(bucket) === fence && this.#inspections.get(fence) === inspection;
+    const inspection: Inspection = this.#inspections.getOrInsertComputed(
+      fence,
+      () => new Inspection(this.#node, buckets.get(bucket), isWanted),
+    );
+    await work.deadlines.within(inspection.scanned, clock.monoMs() + SCAN_WAIT_MS, () =>
+      stillScanning(bucket),
+    );
+    if (this.#inspections.get(fence) !== inspection) throw stillScanning(bucket);
+    return inspection;
+  }
+
+  #obstacleTo(question: ContentQuestion): (record: Record) => boolean {
     if (question.allowed === "nothing") return () => true;
-    if (question.kind === "inspect" || question.entry.explicit.strong !== true)
-      return (record) => isLive(record, this.#node.nowMs());
-    const { n = DEFAULT_BUCKET_PROPERTIES.n } = question.entry.explicit;
+    const n = strongNOf(question);
+    if (n === undefined) return (record) => isLive(record, this.#node.nowMs());
     const continues = continuesTimeline(this.#node, n);
     return (record) => !continues(record);
   }
@@ -255,4 +297,23 @@ export class KindVoter {
     if (fence.isInDoubt) logger.warn("kind_change_in_doubt", { bucket: ballot.bucket });
     else logger.info("kind_change_resolved", { bucket: ballot.bucket, outcome });
   }
+}
+
+/** Only the vote says whether the bucket becomes strong, which not every tombstone allows. */
+function strongNOf(question: ContentQuestion): number | undefined {
+  if (question.kind === "inspect" || question.entry.explicit.strong !== true) return undefined;
+  return question.entry.explicit.n ?? DEFAULT_BUCKET_PROPERTIES.n;
+}
+
+function stillScanning(bucket: string): HutchError {
+  return new HutchError(
+    "unavailable",
+    `Cannot change the kind of bucket "${bucket}": a node is still scanning its tombstones; retry when they are collected`,
+    { data: { isScanning: true } },
+  );
+}
+
+/** Also recognises the response of another node. */
+export function isStillScanning(thrown: unknown): boolean {
+  return thrown instanceof HutchError && thrown.data["isScanning"] === true;
 }

@@ -18,26 +18,17 @@ type NodeParts = NodeWith<"identity" | "clock" | "store" | "data">;
 /** The first hint of a bucket usually decides. */
 const HINTS_AHEAD = 16;
 
-type RecordTest = (record: Uint8Array) => boolean;
+type RecordTest = (record: Record) => boolean;
 
-/** Throws if a record may have been lost to corruption. */
-export async function holdsRecords(
-  node: NodeParts,
-  bucket: Bucket,
-  isWanted: (record: Record) => boolean,
-): Promise<boolean> {
-  const counts: RecordTest = (record) => isWanted(decodeStored(record));
-  return (await hasHint(node, bucket, counts)) || (await hasReplica(node, bucket, counts));
-}
-
-async function hasHint(
+/** Throws if a hint may have been lost to corruption. */
+export async function hasHint(
   node: NodeParts,
   { name, prefix }: Bucket,
   counts: RecordTest,
 ): Promise<boolean> {
   let isFound = false;
   const visit = (_: Uint8Array, value: Uint8Array): boolean =>
-    !(isFound = counts(decodeHint(value).record));
+    !(isFound = counts(decodeStored(decodeHint(value).record)));
   for (const target of node.data.hints.targets())
     for (let partition = 0; partition < node.identity.q; partition++) {
       const range = HINTS.under(Uint8Array.fromHex(target)).under(
@@ -55,7 +46,8 @@ async function hasHint(
   return false;
 }
 
-async function hasReplica(node: NodeParts, bucket: Bucket, counts: RecordTest): Promise<boolean> {
+/** Throws if a record may have been lost to corruption. */
+export async function hasReplica(node: NodeParts, bucket: Bucket, counts: RecordTest): Promise<boolean> {
   const { store, clock, identity } = node;
   const range = { lower: EMPTY_BYTES, upper: undefined };
   try {
@@ -63,7 +55,7 @@ async function hasReplica(node: NodeParts, bucket: Bucket, counts: RecordTest): 
     for (const slice = Turns.of(clock).begin(); ; scan.next()) {
       await scan.settle();
       if (!scan.isValid) break;
-      if (counts(scan.value)) return true;
+      if (counts(decodeStored(scan.value))) return true;
       if (slice.add(scan.value.length)) await slice.next();
     }
     if (scan.gap !== undefined) throw scan.gap;

@@ -1,6 +1,8 @@
 /** Either a change of kind is refused and nothing changes, or no acknowledged write is hidden. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { utf8 } from "../../../../src/base/bytes.ts";
+import { KIND_CHANGES_MAX } from "../../../../src/cluster/whole-buckets/bucket-changes/bucket-admin.ts";
+import * as localContent from "../../../../src/cluster/whole-buckets/listing/local-content.ts";
 import type { HutchError } from "../../../../src/base/errors.ts";
 import { emptyWrite } from "../../../../src/quorum/operation.ts";
 import { levelConsistency, strictDefault } from "../../../../src/quorum/parse-consistency.ts";
@@ -101,6 +103,59 @@ test("kind change: a bucket that cannot be read is not said to hold keys", () =>
     cluster.request(0, "/v1/buckets/plain", { method: "DELETE" }),
   ];
   expect(answers.map(codeOf)).toEqual(answers.map(() => "503 unavailable"));
+});
+
+test("kind change: few run at once, and the others wait", () => {
+  const cluster = formed("many");
+  const { fences } = cluster.clusterOf(0).local.buckets;
+  const raise = fences.raise.bind(fences);
+  let fencedMax = 0;
+  fences.raise = (attempt) => {
+    fencedMax = Math.max(fencedMax, fences.all.length + 1);
+    return raise(attempt);
+  };
+  const changes = Array.from({ length: 12 }, (_, at) => [
+    cluster.send(0, `/v1/buckets/chosen${at}`, setting(STRONG)),
+    cluster.send(0, `/redis/first${at}`, { method: "POST", body: '["INCR","n"]' }),
+  ]).flat();
+  for (const answer of cluster.world.runUntil(Promise.all(changes)))
+    expect(answer).toMatchObject({ status: 200 });
+  expect(fencedMax).toBe(KIND_CHANGES_MAX);
+});
+
+/** Runs `afterScan` when a node has scanned its replicas, before the scan ends. */
+function watchScans(afterScan: (node: unknown) => Promise<unknown> | undefined) {
+  const { hasReplica } = localContent;
+  return spyOn(localContent, "hasReplica").mockImplementation(async (node, ...rest) => {
+    const isFound = await hasReplica(node, ...rest);
+    await afterScan(node);
+    return isFound;
+  });
+}
+
+test("kind change: each member scans once, for longer than a step or a fence lasts", () => {
+  const cluster = formed("long scan");
+  const slow = cluster.clusterOf(2).local;
+  using scans = watchScans((node) => (node === slow ? cluster.sleep(8000) : undefined));
+  expect(setBucket(cluster, 0, "b", STRONG).status).toBe(200);
+  expect(scans).toHaveBeenCalledTimes(3);
+});
+
+test("kind change: a record that reaches a member after its scan makes the bucket not empty", () => {
+  const cluster = formed("late record");
+  put(cluster, 0, "k", "x");
+  const { local, clients } = cluster.clusterOf(2);
+  const record = cluster.world.runUntil(clients.keys.stateOf("b", utf8("k"), 1000))!;
+  let name = "";
+  const store = () => {
+    const place = local.buckets.placeOf(local.buckets.served(name), utf8("k"));
+    return local.data.replica.writer.write(place, undefined, record, undefined);
+  };
+  using _ = watchScans((node) => (node === local ? store() : undefined));
+  for (const kind of [STRONG, CACHE]) {
+    name = `late-${Object.keys(kind)}`;
+    expect(codeOf(setBucket(cluster, 0, name, kind))).toBe("409 bucket-not-empty");
+  }
 });
 
 test("kind change: a write that exists only as a hint makes the bucket not empty", () => {
