@@ -8,6 +8,7 @@
  * Reads and writes use a quorum of replicas, whatever the bucket's own level is. During a network
  * partition a side without a quorum refuses, so two sides never produce the same count.
  */
+import { HutchError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import {
@@ -29,7 +30,8 @@ import { bytesOfText } from "./byte-text.ts";
 import { type Parsed, keysOf, knownCommand } from "./commands/command-table.ts";
 import { readExpiryOption } from "./commands/expiry.ts";
 import { ANY_VERSION, versionOf, wordsOfStep } from "./atomic-step.ts";
-import { type Call, type OtherKey, encodeCall } from "./call-message.ts";
+import { type Answer, confirmed } from "./other-keys.ts";
+import { ASKS_FOR_BASIS, type Call, type OtherKey, encodeCall } from "./call-message.ts";
 import { areSplices } from "./values/excerpt.ts";
 import { DecodedCollections } from "./values/decoded-collections.ts";
 import { type Outcome, decodeOutcome } from "./minted-call.ts";
@@ -360,43 +362,70 @@ export class BucketCommands {
    */
   async mint(words: readonly string[], keys: readonly string[]): Promise<Reply> {
     this.#refuseLong(words);
-    const mayCopy = keys.length > 1 && words.some((word) => COPY.test(word));
-    const tried = new Set<string>();
-    let target = keys[0] ?? "";
-    while (!tried.has(target)) {
-      tried.add(target);
-      // The reply may reveal the stored value, which a plain SET does not.
-      this.caller.requirePrefix(bytesOfText(target), false);
-      const otherKeys = keys.filter((key) => key !== target);
-      const carry = (stored: StoredEntry): StoredEntry =>
-        (mayCopy ? wholeEntry : bareEntry)(this.#copyOf(stored));
-      const read = await this.#readAll(otherKeys, limitedTo(CARRIED_BYTES_MAX, carry));
-      const others = Array.from(read, ([key, entry]) => ({ key, entry }));
-      const outcome = await this.#call({ key: target, commands: [words], others });
-      if ("replies" in outcome) {
-        const reply = outcome.replies[0]!;
-        if (reply instanceof Failure) throw new CommandError(reply.text);
-        return reply;
-      }
-      target = outcome.elsewhere;
+    // The reply may reveal the stored value, which a plain SET does not. The other keys are checked when they are read.
+    this.caller.requirePrefix(bytesOfText(keys[0] ?? ""), false);
+    try {
+      const answer = (await this.mintTogether(keys, [words]))[0]!;
+      if (answer instanceof HutchError) throw answer;
+      if (answer instanceof Failure) throw new CommandError(answer.text);
+      return answer;
+    } catch (thrown) {
+      if (!(thrown instanceof WritesElsewhere)) throw thrown;
+      throw new CommandError(
+        "CROSSSLOT Cannot run the command: it writes several keys, and hutch changes one at a time",
+      );
     }
-    throw new CommandError(
-      "CROSSSLOT Cannot run the command: it writes several keys, and hutch changes one at a time",
-    );
   }
 
   /**
-   * Runs commands on one key, each on the result of the previous one, and stores the value once.
-   * Returns replies for as many leading commands as fit into one turn of the coordinator. The
+   * Runs commands with the same keys, each on the result of the previous one, and stores one value once.
+   * Returns answers for as many leading commands as fit into one turn of the coordinator, and write the same key. The
    * caller has called `expectAllowed` for each.
+   *
+   * @throws WritesElsewhere
    */
-  async mintTogether(
-    key: string,
-    commands: readonly (readonly string[])[],
-  ): Promise<readonly Reply[]> {
-    const outcome = await this.#call({ key, commands, others: [] });
-    if ("replies" in outcome) return outcome.replies;
-    throw new WritesElsewhere(outcome.elsewhere);
+  async mintTogether(keys: readonly string[], commands: Call["commands"]): Promise<readonly Answer[]> {
+    const tried = new Set<string>();
+    let key = keys[0] ?? "";
+    while (!tried.has(key)) {
+      tried.add(key);
+      const others = keys.length > 1 ? await this.#othersThan(key, keys, commands) : [];
+      const isChecked = others.length > 0 && commands[0]![0] === "EVAL";
+      const sent = isChecked ? [...others, ASKS_FOR_BASIS] : others;
+      const outcome = await this.#call({ key, commands, others: sent });
+      if ("replies" in outcome) return this.#confirmed({ key, commands, others }, keys, outcome);
+      key = outcome.elsewhere;
+    }
+    throw new WritesElsewhere(key);
+  }
+
+  async #othersThan(
+    written: string,
+    keys: readonly string[],
+    commands: Call["commands"],
+  ): Promise<readonly OtherKey[]> {
+    const mayCopy = commands.some((words) => words.some((word) => COPY.test(word)));
+    const carry = (stored: StoredEntry): StoredEntry =>
+      (mayCopy ? wholeEntry : bareEntry)(this.#copyOf(stored));
+    const otherKeys = keys.filter((key) => key !== written);
+    const read = await this.#readAll(otherKeys, limitedTo(CARRIED_BYTES_MAX, carry));
+    return Array.from(read, ([key, entry]) => ({ key, entry }));
+  }
+
+  #confirmed(
+    sent: Call,
+    keys: readonly string[],
+    { replies, basis }: Extract<Outcome, { replies: unknown }>,
+  ): readonly Answer[] | Promise<readonly Answer[]> {
+    if (basis === undefined) return replies;
+    const properties = this.world.store.buckets.properties(this.bucket);
+    const limits = { bytesMax: wholeBytesMax(properties), ttlMs: properties.ttl * 1000 };
+    const call = { ...sent, commands: sent.commands.slice(0, replies.length) };
+    return confirmed(
+      { call, replies, basis, limits },
+      () => this.#othersThan(call.key, keys, call.commands),
+      TurnWork.of(this.world.clock),
+    );
   }
 
   async #call(call: Call): Promise<Outcome> {

@@ -35,6 +35,9 @@ export interface OtherKey {
   readonly entry: StoredEntry | undefined;
 }
 
+/** As the last of the other keys, it asks for the basis of a write (`minted-call.ts`). No key has this name. */
+export const ASKS_FOR_BASIS: OtherKey = { key: "", entry: undefined };
+
 /** A byte text (`byte-text.ts`). */
 export const byteTextField: Field<string> = {
   bytesMin: 1,
@@ -67,6 +70,15 @@ const bareCall = struct<Call>({
   commands: list(list(byteTextField, MANY), MANY),
   others: list(struct<OtherKey>({ key: byteTextField, entry: optional(entry) }), MANY),
 });
+/** A value with its traits. */
+export const storedEntryField: Field<StoredEntry> = {
+  bytesMin: entry.bytesMin + traits.bytesMin,
+  write(writer, stored) {
+    entry.write(writer, stored);
+    traits.write(writer, stored.traits);
+  },
+  read: (reader) => ({ ...entry.read(reader), traits: traits.read(reader) }),
+};
 const hasTraits = ({ entry }: OtherKey): boolean => entry?.traits !== undefined;
 
 export const { encode: encodeCall, decode: decodeCall } = message<Call>({

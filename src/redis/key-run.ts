@@ -5,6 +5,9 @@
  *
  *   INCR n, INCR n, GET n   ->   one call (`minted-call.ts`)   ->   1, 2, "2"
  *
+ * One client's scripts with the same several keys run together too. Other clients may lack the right to the key that
+ * one of them turns out to write, so they do not join.
+ *
  * Invariants:
  *   - each command sees the result of the previous one, as if they had run alone
  *   - no reply is sent before the state that it describes is as durable as one command alone would make it
@@ -14,6 +17,7 @@ import { HutchError } from "../base/errors.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import type { Parsed } from "./commands/command-table.ts";
 import { Abandoned } from "./limits/meter.ts";
+import type { Answer } from "./other-keys.ts";
 import { CommandError, Failure, type Reply } from "./reply.ts";
 import { WritesElsewhere } from "./limits/room.ts";
 import { repliesOfTurn } from "./run-words.ts";
@@ -41,13 +45,16 @@ interface Step {
 export class KeyRun {
   /** Settles, and never fails, when all have their replies. */
   readonly ended: Promise<void>;
+  /** Several only for scripts. */
+  readonly keys: readonly string[];
   readonly #key: string;
   readonly #steps: Step[] = [];
   #bytes = 0;
   #hasBegun = false;
 
   /** @param before the work that has to end first; never fails */
-  constructor(key: string, before: Promise<unknown>) {
+  constructor(key: string, before: Promise<unknown>, keys: readonly string[] = [key]) {
+    this.keys = keys;
     this.#key = key;
     this.ended = before.then(() => this.#begin());
   }
@@ -74,7 +81,7 @@ export class KeyRun {
 
   async #runAlone({ bucket, parsed, given, answer }: Step): Promise<void> {
     try {
-      if (parsed === undefined) answer.resolve(await bucket.mint(given, [this.#key]));
+      if (parsed === undefined) answer.resolve(await bucket.mint(given, this.keys));
       else if (parsed.command.isWrite) answer.resolve(await bucket.write(parsed, given));
       else answer.resolve(await bucket.read(parsed));
     } catch (thrown) {
@@ -108,6 +115,7 @@ export class KeyRun {
       if (writer === undefined) return await this.#read(steps);
       return await this.#mint(steps, writer);
     } catch (thrown) {
+      if (this.keys.length > 1 && mayBeOfWrittenKey(thrown)) return this.#runSome(steps.slice(0, 1));
       if (mayBeOfOne(thrown)) return this.#runSome(steps.slice(0, steps.length >> 1));
       for (const { answer } of steps) answer.reject(thrown);
       return steps.length;
@@ -124,19 +132,26 @@ export class KeyRun {
   /** Each client is authorised for its own commands, so any client that may write will do. */
   async #mint(steps: readonly Step[], { bucket }: Step): Promise<number> {
     const commands = steps.map(({ given }) => given);
-    return settleFirst(steps, await bucket.mintTogether(this.#key, commands));
+    return settleFirst(steps, await bucket.mintTogether(this.keys, commands));
   }
 }
 
 /** How many replies there were. */
-function settleFirst(steps: readonly Step[], replies: Iterable<Reply>): number {
+function settleFirst(steps: readonly Step[], replies: Iterable<Answer>): number {
   let count = 0;
   for (const reply of replies) {
     const { answer } = steps[count++]!;
     if (reply instanceof Failure) answer.reject(new CommandError(reply.text));
+    else if (reply instanceof HutchError) answer.reject(reply);
     else answer.resolve(reply);
   }
   return count;
+}
+
+/** The first script chooses the key to write, which may be refused. Nothing has been written then. */
+function mayBeOfWrittenKey(thrown: unknown): boolean {
+  if (thrown instanceof WritesElsewhere || thrown instanceof CommandError) return true;
+  return thrown instanceof HutchError && thrown.code === "forbidden";
 }
 
 function mayBeOfOne(thrown: unknown): boolean {

@@ -1,19 +1,22 @@
 /**
  * Applies a call (`call-message.ts`) to the value of its key, on the key's coordinator.
  *
- *   outcome   u8 0, count u32, replies (`reply.ts`)   or   u8 1, the key that one of them wants to write instead
+ *   outcome   u8 0, count u32, replies (`reply.ts`)   or   u8 1, the key that the first wants to write instead
+ *             or   u8 2, count u32, replies, basis: for a call that has written, and has asked for it
+ *   basis     time varint, seed text, whether the former value is known u8, that value u8 (0 for none)
  *
- * There may be fewer replies than commands: the others were too much for one turn, and have not
- * run.
+ * There may be fewer replies than commands: the others were too much for one turn, or write another key,
+ * and have not run.
  */
 import { ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
 import { ByteWriter } from "../base/encoding/byte-writer.ts";
+import { flag, optional, struct, varint } from "../base/encoding/message-table.ts";
 import { expectRoomFor } from "../quorum/whole-value.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
-import type { Call } from "./call-message.ts";
+import { ASKS_FOR_BASIS, type Call, byteTextField, storedEntryField } from "./call-message.ts";
 import { Abandoned, Meter } from "./limits/meter.ts";
 import { Failure, type Reply, decodeReply, encodeReply } from "./reply.ts";
-import { Room, type RoomSetting, WritesElsewhere } from "./limits/room.ts";
+import { type Entry, Room, type RoomSetting, WritesElsewhere } from "./limits/room.ts";
 import { repliesOfTurn } from "./run-words.ts";
 import { type Excerpt, excerptFor } from "./values/excerpt.ts";
 import { type StoredEntry, entryOf, storedOf } from "./values/stored-entry.ts";
@@ -30,14 +33,34 @@ export interface CallOutcome {
   readonly result: Uint8Array;
 }
 
-export type Outcome = { readonly replies: readonly Reply[] } | { readonly elsewhere: string };
+/** What a call has run on besides its other keys, so that its sender can run it again (`other-keys.ts`). */
+export interface Basis {
+  readonly nowMs: number;
+  readonly seed: string;
+  /** False if the key held more than `BASIS_BYTES_MAX`. */
+  readonly isKnown: boolean;
+  readonly before: StoredEntry | undefined;
+}
+
+export type Outcome =
+  | { readonly replies: readonly Reply[]; readonly basis?: Basis }
+  | { readonly elsewhere: string };
+
+export const BASIS_BYTES_MAX = 64 * 1024;
+const BASIS = struct<Basis>({
+  nowMs: varint,
+  seed: byteTextField,
+  isKnown: flag,
+  before: optional(storedEntryField),
+});
 
 const REPLY = 0;
 const ELSEWHERE = 1;
+const WRITTEN = 2;
 
 /**
  * Runs the call on the value that its key has at this moment. Commands change collections in place, so where one is
- * abandoned, those before it run again on a fresh value. It is the first of the next call then, and fails alone.
+ * abandoned or writes another key, those before it run again on a fresh value. It is the first of the next call then.
  */
 export function runCall(
   call: Call,
@@ -47,9 +70,7 @@ export function runCall(
 ): CallOutcome {
   const { key, commands, others } = call;
   const meter = new Meter(setting.bytesMax, turn);
-  const entries = new Map(
-    others.map((other) => [other.key, decodedOnDemand(other.entry, meter, entryOf)] as const),
-  );
+  const entries = entriesOf(others, meter);
   const excerpt = excerptFor(call, current);
   entries.set(key, excerpt?.entry ?? entryOf(current));
   const room = new Room(entries, key, setting, meter);
@@ -60,8 +81,7 @@ export function runCall(
       replies.add(reply);
     }
   } catch (thrown) {
-    if (thrown instanceof WritesElsewhere) return { change: "none", result: elsewhere(thrown.key) };
-    if (!(thrown instanceof Abandoned)) throw thrown;
+    if (!(thrown instanceof Abandoned || thrown instanceof WritesElsewhere)) throw thrown;
     if (replies.count > 0)
       return runCall(
         { ...call, commands: commands.slice(0, replies.count) },
@@ -69,12 +89,25 @@ export function runCall(
         setting,
         turn,
       );
+    if (thrown instanceof WritesElsewhere) return { change: "none", result: elsewhere(thrown.key) };
     replies.add(new Failure(thrown.message));
     return { change: "none", result: replies.finish() };
   } finally {
     turn?.add(meter.spent);
   }
-  return { change: changeOf(room, key, setting, excerpt), result: replies.finish() };
+  const hasBasis = room.isChanged && others.at(-1)?.key === ASKS_FOR_BASIS.key;
+  const result = replies.finish(hasBasis ? basisOf(current, setting) : undefined);
+  return { change: changeOf(room, key, setting, excerpt), result };
+}
+
+export function entriesOf(others: Call["others"], meter: Meter): Map<string, Entry | undefined> {
+  return new Map(others.map(({ key, entry }) => [key, decodedOnDemand(entry, meter, entryOf)]));
+}
+
+function basisOf(current: StoredEntry | undefined, { nowMs, seed }: RoomSetting): Basis {
+  const isKnown = current?.large === undefined && (current?.bytes.length ?? 0) <= BASIS_BYTES_MAX;
+  const before = isKnown ? current : undefined;
+  return { nowMs: Math.floor(nowMs), seed: String(seed), isKnown, before };
 }
 
 /** Encodes each reply at once: the next command may change the collection that it shows. */
@@ -92,8 +125,11 @@ class ReplyList {
     this.#writer.setU32(1, ++this.count);
   }
 
-  finish(): Uint8Array {
-    return this.#writer.finish();
+  finish(basis?: Basis): Uint8Array {
+    if (basis !== undefined) BASIS.write(this.#writer, basis);
+    const result = this.#writer.finish();
+    if (basis !== undefined) result[0] = WRITTEN;
+    return result;
   }
 }
 
@@ -123,12 +159,16 @@ function changeOf(
 /** @throws DecodeError */
 export function decodeOutcome(result: Uint8Array): Outcome {
   const reader = new ByteReader(result);
-  const outcome =
-    reader.u8() === REPLY
-      ? { replies: readReplies(reader) }
-      : { elsewhere: byteText(reader.view()) };
+  const outcome = readOutcome(reader);
   reader.expectEnd();
   return outcome;
+}
+
+function readOutcome(reader: ByteReader): Outcome {
+  const kind = reader.u8();
+  if (kind === REPLY) return { replies: readReplies(reader) };
+  if (kind === WRITTEN) return { replies: readReplies(reader), basis: BASIS.read(reader) };
+  return { elsewhere: byteText(reader.view()) };
 }
 
 function readReplies(reader: ByteReader): Reply[] {

@@ -3,8 +3,8 @@ import fc from "fast-check";
 import { DecodeError } from "../../src/base/encoding/byte-reader.ts";
 import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { byteText } from "../../src/redis/byte-text.ts";
-import { decodeCall, encodeCall } from "../../src/redis/call-message.ts";
-import { decodeOutcome } from "../../src/redis/minted-call.ts";
+import { ASKS_FOR_BASIS, decodeCall, encodeCall } from "../../src/redis/call-message.ts";
+import { decodeOutcome, runCall } from "../../src/redis/minted-call.ts";
 import { Pairs, type Reply, Rows, Score, Status, encodeReply } from "../../src/redis/reply.ts";
 import { FORMS } from "../../src/redis/limits/room.ts";
 import { decodeValue, encodeValue } from "../../src/redis/values/typed-value.ts";
@@ -51,6 +51,12 @@ function outcomeOf(value: Reply): Uint8Array {
   return writer.finish();
 }
 
+function outcomeWithBasis([seed, held]: [string, string]): Uint8Array {
+  const call = { key: "k", commands: [["DEL", "k"]], others: [ASKS_FOR_BASIS] };
+  const current = { ...encodeValue({ kind: "string", text: held }), expiresAtMs: 0 };
+  return runCall(call, current, { nowMs: 1, seed, bytesMax: 1024, ttlMs: 0 }).result;
+}
+
 function readCommands(input: Uint8Array): (readonly string[])[] {
   try {
     const reader = new CommandReader({ words: 1024, bytes: 64 * 1024 });
@@ -89,7 +95,7 @@ export const COMMAND_DECODERS: readonly Decoder[] = [
       "redis/minted-call.ts decodeOutcome",
       "redis/reply.ts decodeReply",
     ],
-    valid: reply.map(outcomeOf),
+    valid: fc.oneof(reply.map(outcomeOf), fc.tuple(text, text).map(outcomeWithBasis)),
     decode: decodeOutcome,
     refusals: ["decode"],
   }),

@@ -32,6 +32,12 @@ export const BUCKETS: readonly PlantedBug[] = [
     ["cluster/whole-buckets/bucket-changes/kind-voter", "&& after !== undefined", "&& false"],
   ),
   bugOfTest(
+    "script-trusts-first-read",
+    "A script that has written does not read its other keys again.",
+    ["redis/scripts-on-nodes.test.ts", "never both succeed"],
+    ["redis/bucket-commands", "if (basis === undefined) return replies;", "if (replies) return replies;"],
+  ),
+  bugOfTest(
     "old-default-blames-client",
     "A write without a level gets HTTP 400 if its bucket has just become strong.",
     ["cluster/local/buckets/kind-change.test.ts", "may be retried"],

@@ -1,5 +1,6 @@
 /** Scripts through the port of a cluster: those that list keys, those that are refused, and many heavy ones at once. */
 import { describe, expect, spyOn, test } from "bun:test";
+import { HutchError } from "../../src/base/errors.ts";
 import { TurnWork } from "../../src/redis/limits/turn-work.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Parsed, SimRedis } from "../support/sim-redis.ts";
@@ -13,7 +14,7 @@ const KINDS = {
 const messageOf = (reply: Parsed | undefined) => (reply as Error).message;
 const times = (count: number) => Array.from({ length: count }, (_, at) => at);
 
-function started(kind: keyof typeof KINDS): SimRedis {
+function clusterOf(kind: keyof typeof KINDS): SimCluster {
   const cluster = new SimCluster(`scripts ${kind}`, {
     nodes: 3,
     flags: { redisBuckets: "app", redisWorkMax: "2500000" },
@@ -22,8 +23,10 @@ function started(kind: keyof typeof KINDS): SimRedis {
     .form()
     .request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(KINDS[kind]) });
   cluster.world.run(10_000);
-  return new SimRedis(cluster, 0);
+  return cluster;
 }
+
+const started = (kind: keyof typeof KINDS) => new SimRedis(clusterOf(kind), 0);
 
 describe("a script", () => {
   const client = started("ordinary");
@@ -119,3 +122,76 @@ test.each(Object.keys(KINDS) as (keyof typeof KINDS)[])(
     expect(wasOver).not.toContain(true);
   },
 );
+
+describe.each(["ordinary", "strong", "cache"] as const)("scripts with two keys, %s", (kind) => {
+  const cluster = clusterOf(kind);
+  const [client, other] = [new SimRedis(cluster, 0), new SimRedis(cluster, 1)];
+  const { keys } = cluster.clusterOf(0).clients;
+  const codeOf = (reply: Parsed) => (reply instanceof Error ? reply.message.split(" ")[0] : reply);
+  const script = (source: string, ...words: string[]) => ["EVAL", source, "2", ...words];
+  /** Admits ten calls in two windows, and replies how many are left. */
+  const LIMIT = `local used = (redis.call('GET', KEYS[1]) or 0) + (redis.call('GET', KEYS[2]) or 0)
+    if used >= 10 then return -1 end
+    if redis.call('INCR', KEYS[1]) == 1 then redis.call('PEXPIRE', KEYS[1], 60000) end
+    return 9 - used`;
+
+  /** Runs `first` when node 0 is about to send its next write. */
+  function beforeWrite(first: () => Promise<unknown>): void {
+    const spy = spyOn(keys.writes, "write").mockImplementation((...given) => {
+      spy.mockRestore();
+      void first().then(() => keys.writes.write(...given));
+    });
+  }
+
+  test("never both succeed if each needs the other's key to be absent", () => {
+    const take = `if redis.call('EXISTS', KEYS[2]) == 1 then return 0 end
+      redis.call('SET', KEYS[1], 1) return 1`;
+    const outcomes = times(10).map((at) => {
+      const both = Promise.all([
+        client.send(script(take, `a${at}`, `b${at}`)),
+        other.send(script(take, `b${at}`, `a${at}`)),
+      ]);
+      return cluster.world.runUntil(both).flat().map(codeOf);
+    });
+    expect(outcomes).not.toContainEqual([1, 1]);
+    expect(outcomes.flat()).toContain("INDETERMINATE");
+  });
+
+  test("are told of a change only if they would no longer write the same", () => {
+    client.ask("SET now 2 EX 60", "SET past 3");
+    beforeWrite(() => other.send("INCR past"));
+    const replies = client.ask(...times(7).map(() => script(LIMIT, "now", "past")), "GET now");
+    expect(replies.map(codeOf)).toEqual([3, 2, 1, 0, "INDETERMINATE", -1, -1, "7"]);
+  });
+
+  test("are told of any change if their key is large, or the other cannot be read again", () => {
+    const append = script("return redis.call('APPEND', KEYS[1], 'x')", "long", "beside");
+    expect(client.ask("SETRANGE long 70000 x", append)).toEqual([70_001, 70_002]);
+    beforeWrite(() => other.send("INCR beside"));
+    expect(codeOf(client.ask(append)[0]!)).toBe("INDETERMINATE");
+    beforeWrite(async () =>
+      spyOn(keys, "read").mockImplementationOnce(() => {
+        throw new HutchError("unavailable", "Cannot read");
+      }),
+    );
+    expect(codeOf(client.ask(script(LIMIT, "unread", "beside"))[0]!)).toBe("INDETERMINATE");
+  });
+
+  test("share one write in a pipeline, whichever key they write", () => {
+    using writes = spyOn(keys.writes, "write");
+    for (const [place, writesMax] of [[1, 4], [2, 8]] as const) {
+      writes.mockClear();
+      const count = script(`return redis.call('INCR', KEYS[${place}])`, "one", "two");
+      expect(client.ask(...times(200).map(() => count))).toEqual(times(200).map((at) => at + 1));
+      expect(writes.mock.calls.length).toBeLessThanOrEqual(writesMax);
+    }
+  });
+
+  test("keep their order among other commands, and fail alone", () => {
+    const add = (place: number) =>
+      script(`return redis.call('INCRBY', KEYS[${place}], 1 + (redis.call('GET', KEYS[${3 - place}]) or 0))`, "x", "y");
+    const both = script("redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[2])", "x", "y");
+    const replies = client.ask(add(1), add(2), both, add(1), "SET y 10", add(1), "GET x", add(1));
+    expect(replies.map(codeOf)).toEqual([1, 2, "CROSSSLOT", 4, "OK", 15, "15", 26]);
+  });
+});

@@ -167,6 +167,7 @@ export class CommandQueue {
     const keys = parsed === undefined ? keysOfMany(words) : keysOf(parsed);
     const isOnKeys = parsed !== undefined || words[0] === "EVAL";
     if (isOnKeys && keys?.length === 1) return this.#onKey(keys[0]!, parsed, words);
+    if (words[0] === "EVAL" && keys !== undefined && keys.length > 1) return this.#onKeys(keys, words);
     if (parsed?.command.isWrite === false && keys !== undefined && this.#isIdle) {
       const reply = this.#bucket.read(parsed);
       if (!(reply instanceof Promise)) return reply;
@@ -211,7 +212,7 @@ export class CommandQueue {
     }
     const { bucket } = this.#bucket;
     const last = isIdle ? this.#openRuns.get(bucket, key) : before;
-    if (last instanceof KeyRun) {
+    if (last instanceof KeyRun && last.keys.length === 1) {
       const reply = last.join(this.#bucket, given, parsed);
       if (reply !== undefined && isIdle) this.#enter(key, last);
       if (reply !== undefined) return reply;
@@ -221,6 +222,22 @@ export class CommandQueue {
     const reply = run.join(this.#bucket, given, parsed)!;
     this.#enter(key, run);
     return reply;
+  }
+
+  /** A script joins the run of the same keys, unless another command on one of them has come in between. */
+  #onKeys(keys: readonly string[], words: readonly string[]): Promise<Reply> {
+    const lanes = keys.map((key) => this.#lanes.get(key));
+    const [last] = lanes;
+    const isNext =
+      last instanceof KeyRun &&
+      last.keys.length === keys.length &&
+      keys.every((key, at) => key === last.keys[at] && lanes[at] === last);
+    const joined = isNext ? last.join(this.#bucket, words, undefined) : undefined;
+    if (joined !== undefined) return joined;
+    const before = Promise.all([this.#barrier, ...lanes.map((lane) => lane?.ended)]);
+    const run = new KeyRun(keys[0]!, before, keys);
+    for (const key of keys) this.#enter(key, run);
+    return run.join(this.#bucket, words, undefined)!;
   }
 
   /** @param keys absent if the keys are known only when the command has ended */
