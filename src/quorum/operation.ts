@@ -98,6 +98,8 @@ export interface ReadRequest {
   readonly timeoutMs: number;
   /** Raw `X-Session` ("new" or a token), or "" for none. */
   readonly session: string;
+  /** The caller keeps no value of the result, so a shortage of memory does not refuse the read. */
+  readonly isValueUnused?: boolean;
 }
 
 export interface ReadResult extends KeyState {

@@ -126,6 +126,7 @@ const DECODED_COPIES = 8;
 /** These commands never look into a value, so any entry stands for it. */
 const PRESENCE_COMMANDS: ReadonlySet<string> = new Set(["EXISTS", "TOUCH"]);
 const PRESENT: Entry = { value: { kind: "string", text: "" }, expiresAtMs: 0 };
+const presence = (): Entry => PRESENT;
 /** The share of its size that a decoded collection still costs, because the store may have to read and verify it. */
 const KNOWN_SHARE = 1 / 32;
 /** A tenth of a millisecond. */
@@ -197,7 +198,7 @@ export class BucketCommands {
     const turn = TurnWork.of(this.world.clock);
     if (turn.isOver && !isLight(parsed)) return turn.next(parsed).then(() => this.read(parsed));
     const room = PRESENCE_COMMANDS.has(parsed.command.name)
-      ? this.#roomWith(keysOf(parsed), () => PRESENT)
+      ? this.#roomWith(keysOf(parsed), presence)
       : this.room(keysOf(parsed));
     return room instanceof Promise
       ? room.then((read) => this.#answer(parsed, read))
@@ -234,7 +235,7 @@ export class BucketCommands {
 
   /** The keys that a quorum read does not find. */
   async absentAmong(keys: readonly string[]): Promise<ReadonlySet<string>> {
-    const found = await this.#readAll(keys, () => PRESENT);
+    const found = await this.#readAll(keys, presence);
     return new Set(keys.filter((key) => found.get(key) === undefined));
   }
 
@@ -506,7 +507,7 @@ export class BucketCommands {
       stop?.isOver === true
         ? undefined
         : this.#readState(name, (state, stored, isLate) =>
-            this.#take(name, take, state, stored, isLate),
+            this.#take(name, take, state, stored, isLate), take === presence,
           ),
     );
   }
@@ -539,12 +540,14 @@ export class BucketCommands {
       stored: StoredEntry | undefined,
       isLate: boolean,
     ) => Taken | Promise<Taken>,
+    isValueUnused = false,
   ): Taken | Promise<Taken> {
     const key = this.#keyOf(name, KEY_BYTES_MAX);
     this.caller.requirePrefix(key, false);
     const { store } = this.world;
     const properties = store.buckets.properties(this.bucket);
-    const result = store.keys.read(this.bucket, key, this.#options(properties));
+    const options = this.#options(properties);
+    const result = store.keys.read(this.bucket, key, isValueUnused ? { ...options, isValueUnused } : options);
     if (!(result instanceof Promise))
       return take(result, visibleOf(result.siblings, properties), false);
     this.#reads.foresee(store.keys.storedBytes?.(this.bucket, key) ?? 0);

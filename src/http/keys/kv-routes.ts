@@ -214,7 +214,8 @@ async function pinCondition(
   request: WriteDraft,
 ): Promise<void> {
   const { bucket, services, preconditions } = exchange;
-  const state = await services.kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
+  const read = { ...readRequestOf(exchange, bucket), isValueUnused: true };
+  const state = await services.kv.keys.read(bucket, key, read);
   request.condition = pinnedCondition(preconditions!, storedVersionOf(state));
 }
 

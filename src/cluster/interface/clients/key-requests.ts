@@ -2,7 +2,8 @@
  * The requests of clients for one key. Any node takes any request, and a single node is a cluster of one.
  *
  *   read, write   the `KeyProtocol` of the bucket's kind: `replicated/replicated-keys.ts`, `strong/strong-keys.ts` or
- *                 `cache/cache-keys.ts`; a write enters through `write-entry.ts`
+ *                 `cache/cache-keys.ts`; a write enters through `write-entry.ts`,
+ *                 and the read of a large value waits for memory (`large-reads.ts`)
  *   readBounded   a recent result of `read` (`bounded-reads.ts`)
  *   touch         a read, and a write if it is due (`touches.ts`)
  */
@@ -36,10 +37,11 @@ import { CHUNK_BYTES, LargeUpload } from "../../keys/large/large-values.ts";
 import type { BucketKindName } from "../../../quorum/bucket-kind.ts";
 import type { KeyProtocol } from "../../keys/request/key-protocol.ts";
 import type { RequestGate } from "../../keys/request/request-gate.ts";
+import { LargeReads } from "./large-reads.ts";
 import { Touches } from "./touches.ts";
 import { WriteEntry, type WriteParts } from "./write-entry.ts";
 
-type NodeParts = NodeWith<"store" | "time" | "buckets" | "cluster" | "data" | "work" | "view">;
+type NodeParts = NodeWith<"clock" | "ports" | "store" | "time" | "buckets" | "cluster" | "data" | "work" | "view">;
 
 interface Parts extends RestoreParts, Omit<WriteParts, "keys"> {
   readonly caches: CacheKeys;
@@ -55,6 +57,7 @@ export class KeyRequests {
   readonly #parts: Parts;
   readonly #chunks: ChunkReads;
   readonly #imports: KeyImport;
+  readonly #largeReads: LargeReads;
 
   constructor(parts: Parts, backups: KeyRestore) {
     const { node } = parts.shared;
@@ -63,6 +66,9 @@ export class KeyRequests {
     this.#protocols = parts.protocols;
     this.#parts = parts;
     this.#chunks = new ChunkReads(node);
+    this.#largeReads = new LargeReads(node, (bucketName, key, request) =>
+      this.#readAt(this.#placeForRead(bucketName, key, request), key, request),
+    );
     this.touches = new Touches(node, this);
     this.#imports = new KeyImport(parts, backups);
     this.writes = new WriteEntry({ ...parts, keys: this });
@@ -89,13 +95,21 @@ export class KeyRequests {
     key: Uint8Array,
     request: ReadRequest,
   ): ReadResult | Promise<ReadResult> {
-    this.#gate.admit();
+    const place = this.#placeForRead(bucketName, key, request);
     this.#node.work.foreground.operations++;
+    return this.#largeReads.read(place, key, request) ?? this.#readAt(place, key, request);
+  }
+
+  #placeForRead(bucketName: string, key: Uint8Array, request: ReadRequest): KeyPlace {
+    this.#gate.admit();
     this.#node.buckets.fences.expectReadable(bucketName);
-    const bucket = this.#node.buckets.served(bucketName);
-    const place = this.#node.buckets.placeOf(bucket, key);
-    if (request.session !== "") expectSessions(bucket);
-    return this.#protocols[bucket.kind.name].read(place, key, request);
+    const place = this.#placeOf(bucketName, key);
+    if (request.session !== "") expectSessions(place.bucket);
+    return place;
+  }
+
+  #readAt(place: KeyPlace, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult> {
+    return this.#protocols[place.bucket.kind.name].read(place, key, request);
   }
 
   /** A linearizable read that finds the key absent stands for its delete. */

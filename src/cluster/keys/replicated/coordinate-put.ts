@@ -15,11 +15,12 @@
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
-import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
+import { type Waiter, detour, promised, settle } from "../../../base/concurrency/waiter.ts";
 import { hlcOfWallMs } from "../../../causality/hlc.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Claim } from "../../local/replica/claims.ts";
 import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
+import { REWRITE_COPIES } from "../../local/replica/record-room.ts";
 import type { MintOutcome } from "../../local/replica/replica.ts";
 import type { Decision, SharedBatch, SharedBatches } from "../../local/replica/shared-batch.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
@@ -36,6 +37,7 @@ import {
   needsClaim,
   needsOneCoordinator,
 } from "../request/pending-write.ts";
+import { ValueMemory } from "../request/value-memory.ts";
 import type { Coordination } from "./coordination.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
 import type { LinkedClusters } from "./linked-clusters.ts";
@@ -68,6 +70,9 @@ const PHASES: readonly Phase[] = [
   askOtherReplicas,
 ];
 
+/** A value of the default size passes, with a sibling. */
+const UNPACED_BYTES_MAX = 2 * 1024 * 1024;
+
 export class WriteCoordination {
   readonly node: LocalNode;
   readonly shared: Coordination;
@@ -76,6 +81,7 @@ export class WriteCoordination {
   readonly early: EarlyResponses;
   /** `undefined` if the node cannot link buckets. */
   linked: LinkedClusters | undefined = undefined;
+  readonly #memory: ValueMemory;
 
   constructor(shared: Coordination, fallbackActor: FallbackActor) {
     this.node = shared.node;
@@ -83,10 +89,36 @@ export class WriteCoordination {
     this.fallbackActor = fallbackActor;
     this.readFirst = new ReadBeforeWrite(shared);
     this.early = new EarlyResponses(shared.node);
+    this.#memory = new ValueMemory(shared.node);
   }
 
   coordinate(write: PendingWrite, set: ReplicaSet, waiter: Waiter<CoordinatedWrite>): void {
+    const bytes = this.#memory.largeBytesOf(write.place);
+    if (bytes === "unknown") this.node.data.answers.sizes.note(write.place.bucket.name, 0);
+    else if (bytes > UNPACED_BYTES_MAX) return this.#coordinateLarge(bytes, write, set, waiter);
     this.node.work.deciding.add(new LocalWrite(this, write, set, waiter));
+  }
+
+  /**
+   * However small the write is, every replica gets all siblings of its key, and has to take them. So few such records
+   * are on their way at once. A shortage does not hold the write back, because it may be the one that shrinks the key.
+   */
+  #coordinateLarge(
+    storedBytes: number,
+    write: PendingWrite,
+    set: ReplicaSet,
+    waiter: Waiter<CoordinatedWrite>,
+  ): void {
+    const need = { bytes: REWRITE_COPIES * storedBytes, isGuarded: false };
+    const begin = (): void => {
+      const writing = promised<CoordinatedWrite>((holder) =>
+        this.node.work.deciding.add(new LocalWrite(this, write, set, holder)),
+      );
+      settle(waiter, writing.finally(() => this.#memory.release(need)));
+    };
+    const waiting = this.#memory.take(write.place.bucket.name, need, write.mintByMonoMs);
+    if (waiting === undefined) begin();
+    else detour(waiting, waiter, begin);
   }
 }
 

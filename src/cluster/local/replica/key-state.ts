@@ -33,6 +33,7 @@ import type {
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { asCorruption, decodeStored } from "../keyspace/replica-store.ts";
 import type { TrustedClock } from "./trusted-clock.ts";
+import { SMALL_VALUE_BYTES_MAX, ValueSizes, heldBytesOf } from "./value-sizes.ts";
 
 export class SiblingView implements Sibling {
   readonly hlc: number;
@@ -167,6 +168,7 @@ function areAllDeleted(siblings: readonly SiblingView[]): boolean {
 export class KeyAnswers {
   readonly tokens: ContextTokens;
   readonly trusted: TrustedClock;
+  readonly sizes = new ValueSizes();
 
   constructor(tokens: ContextTokens, trusted: TrustedClock) {
     this.tokens = tokens;
@@ -203,6 +205,7 @@ export class KeyAnswers {
     const { actor, counter, payload } = seen;
     const shown = payload.piece === undefined ? payload : shownValues(recordOf(seen))[0]!.payload;
     const sibling = new SiblingView(actor, counter, shown, isDead(shown, nowMs));
+    this.#noteSize(place, sibling.deferredBytes || sibling.value.length);
     return new KeyAnswer(tokens, place, [sibling], 0, seen, undefined);
   }
 
@@ -222,7 +225,12 @@ export class KeyAnswers {
       ({ actor, counter, payload }) =>
         new SiblingView(actor, counter, payload, isDead(payload, nowMs)),
     );
+    this.#noteSize(place, heldBytesOf(siblings));
     const dropped = droppedBefore + distinct.length - shown.length;
     return new KeyAnswer(this.tokens, place, siblings, dropped, undefined, record);
+  }
+
+  #noteSize({ bucket }: KeyPlace, bytes: number): void {
+    if (bytes > SMALL_VALUE_BYTES_MAX) this.sizes.note(bucket.name, bytes);
   }
 }

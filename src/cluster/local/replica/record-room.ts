@@ -13,7 +13,7 @@ import type { MemoryPressure } from "../../../ports/memory.ts";
 /** So little fits into the slack above the guard's limit, and no limit is lower. */
 const UNCHECKED_BYTES_MAX = 1024 * 1024;
 /** The values for the response, the record in a buffer that doubles, its entry in the log, and the memtable's. */
-const COPIES = 6;
+export const REWRITE_COPIES = 6;
 
 /**
  * A write that does not enlarge its key is never too large, so siblings can always be resolved.
@@ -31,7 +31,7 @@ export function expectMemoryFor(
   if (bytes <= UNCHECKED_BYTES_MAX) return;
   if (bytes > valueBytesOf(before)) expectRestorable(memory, bytes, siblingCount(after));
   if (bytes - sentBytes <= UNCHECKED_BYTES_MAX) return;
-  if (memory?.hasRoomFor?.(COPIES * bytes) !== false) return;
+  if (memory?.hasRoomFor?.(REWRITE_COPIES * bytes) !== false) return;
   throw new HutchError(
     "overloaded",
     `Cannot store: the node has no memory left to rewrite the ${bytes} bytes of this key; ` +
@@ -45,7 +45,7 @@ export function expectMemoryFor(
  */
 export function collectForMerge(memory: MemoryPressure | undefined, bytes: number): void {
   // A chunk or a value of the default size passes, with its head.
-  if (bytes > 2 * UNCHECKED_BYTES_MAX) memory?.hasRoomFor?.(COPIES * bytes);
+  if (bytes > 2 * UNCHECKED_BYTES_MAX) memory?.hasRoomFor?.(REWRITE_COPIES * bytes);
 }
 
 /** @throws HutchError `too-many-siblings`, `value-too-large` */

@@ -301,7 +301,7 @@ export class DeletionRun {
     // Even a wait of 0 yields the turn, so that client requests come between the keys.
     await node.clock.sleep(pace.spend(1, DELETED_KEYS_PER_SECOND, node.clock.monoMs()));
     const consistency = this.#consistency();
-    const read = { consistency, timeoutMs: KEY_TIMEOUT_MS, session: "" };
+    const read = { consistency, timeoutMs: KEY_TIMEOUT_MS, session: "", isValueUnused: true };
     const found = await requests.keys.read(job.bucket, key, read);
     if (this.#wasAway) await this.#catchUp();
     // The job may have been cancelled in a state that its node has lost since the key's turn began.
