@@ -126,7 +126,7 @@ const DECODED_COPIES = 8;
 /** These commands never look into a value, so any entry stands for it. */
 const PRESENCE_COMMANDS: ReadonlySet<string> = new Set(["EXISTS", "TOUCH"]);
 const PRESENT: Entry = { value: { kind: "string", text: "" }, expiresAtMs: 0 };
-const presence = (): Entry => PRESENT;
+const presence: Take<Entry> = Object.assign(() => PRESENT, { isValueUnused: true });
 /** The share of its size that a decoded collection still costs, because the store may have to read and verify it. */
 const KNOWN_SHARE = 1 / 32;
 /** A tenth of a millisecond. */
@@ -139,6 +139,7 @@ interface Take<Taken> {
   (stored: StoredEntry, key: string, etag: string | undefined): Taken;
   /** The same, if that takes no time or memory to speak of. */
   readonly atNoCost?: (stored: StoredEntry, key: string, etag: string) => Taken | undefined;
+  readonly isValueUnused?: boolean;
 }
 
 type Found<Taken> = Map<string, Taken | undefined>;
@@ -385,7 +386,10 @@ export class BucketCommands {
    *
    * @throws WritesElsewhere
    */
-  async mintTogether(keys: readonly string[], commands: Call["commands"]): Promise<readonly Answer[]> {
+  async mintTogether(
+    keys: readonly string[],
+    commands: Call["commands"],
+  ): Promise<readonly Answer[]> {
     const tried = new Set<string>();
     let key = keys[0] ?? "";
     while (!tried.has(key)) {
@@ -506,8 +510,10 @@ export class BucketCommands {
     return this.#reads.run(() =>
       stop?.isOver === true
         ? undefined
-        : this.#readState(name, (state, stored, isLate) =>
-            this.#take(name, take, state, stored, isLate), take === presence,
+        : this.#readState(
+            name,
+            (state, stored, isLate) => this.#take(name, take, state, stored, isLate),
+            take.isValueUnused,
           ),
     );
   }
@@ -547,7 +553,11 @@ export class BucketCommands {
     const { store } = this.world;
     const properties = store.buckets.properties(this.bucket);
     const options = this.#options(properties);
-    const result = store.keys.read(this.bucket, key, isValueUnused ? { ...options, isValueUnused } : options);
+    const result = store.keys.read(
+      this.bucket,
+      key,
+      isValueUnused ? { ...options, isValueUnused } : options,
+    );
     if (!(result instanceof Promise))
       return take(result, visibleOf(result.siblings, properties), false);
     this.#reads.foresee(store.keys.storedBytes?.(this.bucket, key) ?? 0);

@@ -115,7 +115,8 @@ export class KeyRun {
       if (writer === undefined) return await this.#read(steps);
       return await this.#mint(steps, writer);
     } catch (thrown) {
-      if (this.keys.length > 1 && mayBeOfWrittenKey(thrown)) return this.#runSome(steps.slice(0, 1));
+      if (this.keys.length > 1 && mayBeOfWrittenKey(thrown))
+        return this.#runSome(steps.slice(0, 1));
       if (mayBeOfOne(thrown)) return this.#runSome(steps.slice(0, steps.length >> 1));
       for (const { answer } of steps) answer.reject(thrown);
       return steps.length;

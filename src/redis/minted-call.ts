@@ -43,8 +43,7 @@ export interface Basis {
 }
 
 export type Outcome =
-  | { readonly replies: readonly Reply[]; readonly basis?: Basis }
-  | { readonly elsewhere: string };
+  { readonly replies: readonly Reply[]; readonly basis?: Basis } | { readonly elsewhere: string };
 
 export const BASIS_BYTES_MAX = 64 * 1024;
 const BASIS = struct<Basis>({

@@ -35,7 +35,11 @@ export const BUCKETS: readonly PlantedBug[] = [
     "script-trusts-first-read",
     "A script that has written does not read its other keys again.",
     ["redis/scripts-on-nodes.test.ts", "never both succeed"],
-    ["redis/bucket-commands", "if (basis === undefined) return replies;", "if (replies) return replies;"],
+    [
+      "redis/bucket-commands",
+      "if (basis === undefined) return replies;",
+      "if (replies) return replies;",
+    ],
   ),
   bugOfTest(
     "old-default-blames-client",

@@ -250,12 +250,15 @@ describe("memory", () => {
   });
 
   test("a response without room is safe to retry only if its commands have only read", () => {
-    const { memory, clientOf, http } = site();
+    const { cluster, memory, clientOf } = site();
     clientOf("admin").ask(["SET", "v", "v".repeat(60_000)], ["SET", "w", "\x01".repeat(60_000)]);
     memory.freeBytes = 100_000;
     const reads = times(4, () => ["GET", "v"]);
-    const problemOf = (path: string, body: unknown) => {
-      const { status, text } = http("admin", `/redis/app${path}`, body);
+    const problemOf = (path: string, commands: unknown) => {
+      const body = JSON.stringify(commands);
+      const headers = { ...bearer("admin"), "Content-Length": `${body.length}` };
+      const { status, text } = cluster.request(0, `/redis/app${path}`, { method: "POST", headers, body });
+      expect(text).toContain("commands that have run");
       const { retry, error } = JSON.parse(text);
       return [status, retry, error.split(" ")[0]];
     };

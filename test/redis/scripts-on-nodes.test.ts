@@ -179,7 +179,10 @@ describe.each(["ordinary", "strong", "cache"] as const)("scripts with two keys, 
 
   test("share one write in a pipeline, whichever key they write", () => {
     using writes = spyOn(keys.writes, "write");
-    for (const [place, writesMax] of [[1, 4], [2, 8]] as const) {
+    for (const [place, writesMax] of [
+      [1, 4],
+      [2, 8],
+    ] as const) {
       writes.mockClear();
       const count = script(`return redis.call('INCR', KEYS[${place}])`, "one", "two");
       expect(client.ask(...times(200).map(() => count))).toEqual(times(200).map((at) => at + 1));
@@ -189,7 +192,11 @@ describe.each(["ordinary", "strong", "cache"] as const)("scripts with two keys, 
 
   test("keep their order among other commands, and fail alone", () => {
     const add = (place: number) =>
-      script(`return redis.call('INCRBY', KEYS[${place}], 1 + (redis.call('GET', KEYS[${3 - place}]) or 0))`, "x", "y");
+      script(
+        `return redis.call('INCRBY', KEYS[${place}], 1 + (redis.call('GET', KEYS[${3 - place}]) or 0))`,
+        "x",
+        "y",
+      );
     const both = script("redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[2])", "x", "y");
     const replies = client.ask(add(1), add(2), both, add(1), "SET y 10", add(1), "GET x", add(1));
     expect(replies.map(codeOf)).toEqual([1, 2, "CROSSSLOT", 4, "OK", 15, "15", 26]);

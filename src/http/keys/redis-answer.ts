@@ -44,7 +44,8 @@ export async function settled(
     return { status: 200, mayHaveWritten, reply: await run() };
   } catch (thrown) {
     observed.fail(thrown);
-    if (thrown instanceof CommandError) return { status: 400, mayHaveWritten, error: thrown.message };
+    if (thrown instanceof CommandError)
+      return { status: 400, mayHaveWritten, error: thrown.message };
     const { status, code, detail } = problemDocument(thrown, exchange);
     exchange.problem = code;
     return { status, mayHaveWritten, error: `${redisCodeOf(thrown)} ${detail}` };

@@ -68,7 +68,9 @@ function kept(replies: ReplyRoom, [name]: readonly string[], reply: Reply): Repl
   try {
     return replies.take(reply);
   } catch (thrown) {
-    throw thrown instanceof CommandError && mayWrite(name!.toUpperCase()) ? replyLost(thrown) : thrown;
+    throw thrown instanceof CommandError && mayWrite(name!.toUpperCase())
+      ? replyLost(thrown)
+      : thrown;
   }
 }
 

@@ -167,7 +167,8 @@ export class CommandQueue {
     const keys = parsed === undefined ? keysOfMany(words) : keysOf(parsed);
     const isOnKeys = parsed !== undefined || words[0] === "EVAL";
     if (isOnKeys && keys?.length === 1) return this.#onKey(keys[0]!, parsed, words);
-    if (words[0] === "EVAL" && keys !== undefined && keys.length > 1) return this.#onKeys(keys, words);
+    if (words[0] === "EVAL" && keys !== undefined && keys.length > 1)
+      return this.#onKeys(keys, words);
     if (parsed?.command.isWrite === false && keys !== undefined && this.#isIdle) {
       const reply = this.#bucket.read(parsed);
       if (!(reply instanceof Promise)) return reply;

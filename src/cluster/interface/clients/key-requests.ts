@@ -41,7 +41,9 @@ import { LargeReads } from "./large-reads.ts";
 import { Touches } from "./touches.ts";
 import { WriteEntry, type WriteParts } from "./write-entry.ts";
 
-type NodeParts = NodeWith<"clock" | "ports" | "store" | "time" | "buckets" | "cluster" | "data" | "work" | "view">;
+type NodeParts = NodeWith<
+  "clock" | "ports" | "store" | "time" | "buckets" | "cluster" | "data" | "work" | "view"
+>;
 
 interface Parts extends RestoreParts, Omit<WriteParts, "keys"> {
   readonly caches: CacheKeys;
@@ -108,7 +110,11 @@ export class KeyRequests {
     return place;
   }
 
-  #readAt(place: KeyPlace, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult> {
+  #readAt(
+    place: KeyPlace,
+    key: Uint8Array,
+    request: ReadRequest,
+  ): ReadResult | Promise<ReadResult> {
     return this.#protocols[place.bucket.kind.name].read(place, key, request);
   }
 

@@ -72,7 +72,9 @@ export class LargeReads {
     let reading: Reading | undefined;
     try {
       reading = this.#readNow(bucket, key, { ...request, timeoutMs });
-      return reading instanceof Promise ? reading.finally(() => this.#memory.release(need)) : reading;
+      return reading instanceof Promise
+        ? reading.finally(() => this.#memory.release(need))
+        : reading;
     } finally {
       if (!(reading instanceof Promise)) this.#memory.release(need);
     }

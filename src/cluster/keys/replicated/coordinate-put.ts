@@ -114,7 +114,10 @@ export class WriteCoordination {
       const writing = promised<CoordinatedWrite>((holder) =>
         this.node.work.deciding.add(new LocalWrite(this, write, set, holder)),
       );
-      settle(waiter, writing.finally(() => this.#memory.release(need)));
+      settle(
+        waiter,
+        writing.finally(() => this.#memory.release(need)),
+      );
     };
     const waiting = this.#memory.take(write.place.bucket.name, need, write.mintByMonoMs);
     if (waiting === undefined) begin();

@@ -58,7 +58,7 @@ export class ValueMemory implements Permits<Waiting> {
 
   constructor(node: NodeParts) {
     this.#node = node;
-    this.#semaphore = new FairSemaphore(node.clock, this);
+    this.#semaphore = new FairSemaphore<Waiting>(node.clock, this);
     this.#limitBytes = node.ports.memory?.limitBytes ?? Infinity;
   }
 
@@ -88,7 +88,14 @@ export class ValueMemory implements Permits<Waiting> {
     if (this.#semaphore.waitingCount === 0 && this.hasRoomFor({ need })) return this.#hold(need);
     return new Promise((begin, reject) => {
       const refuse = (): void => reject(noMemory());
-      this.#semaphore.wait("", lane, { need, bytes: 0, deadlineMs, signal: undefined, begin, refuse });
+      this.#semaphore.wait("", lane, {
+        need,
+        bytes: 0,
+        deadlineMs,
+        signal: undefined,
+        begin,
+        refuse,
+      });
       this.#serveAfter(0);
     });
   }

@@ -157,7 +157,13 @@ export class BucketAdmin {
       buckets.expectAutomaticRoom(name);
       // The change is no operator's, so the stamp keeps saying who has set the other properties (`takesSaved`).
       const stamp = buckets.takesSaved(name, 0) ? { ...FIRST_STAMP, hlc: this.node.tick() } : base;
-      const setting = { name, mode: "patch", properties: AUTOMATICALLY_STRONG, stamp, isScanned: true } as const;
+      const setting = {
+        name,
+        mode: "patch",
+        properties: AUTOMATICALLY_STRONG,
+        stamp,
+        isScanned: true,
+      } as const;
       return this.setKind(setting, before, { ...before, strong: true }).catch((thrown: unknown) => {
         // A write that the listing has missed, because it is recent or has reached no quorum.
         if (thrown instanceof HutchError && thrown.code === "bucket-not-empty")
@@ -436,7 +442,8 @@ export class BucketAdmin {
       throw notEmpty(`change "strong": bucket "${name}" holds keys; use a new bucket`);
     }
     if (this.strongObstacle !== undefined) throw notStrong(this.strongObstacle);
-    if (isScanned === true || (await this.mayBeStrong(name, wanted.n))) return this.expectFixedN(name, before, wanted);
+    if (isScanned === true || (await this.mayBeStrong(name, wanted.n)))
+      return this.expectFixedN(name, before, wanted);
     throw notEmpty(
       `change "strong", or "n" of a strong bucket: bucket "${name}" holds keys, or tombstones ` +
         "that are not garbage-collected yet (gc-delay); use a new bucket",

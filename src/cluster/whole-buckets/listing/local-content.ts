@@ -47,7 +47,11 @@ export async function hasHint(
 }
 
 /** Throws if a record may have been lost to corruption. */
-export async function hasReplica(node: NodeParts, bucket: Bucket, counts: RecordTest): Promise<boolean> {
+export async function hasReplica(
+  node: NodeParts,
+  bucket: Bucket,
+  counts: RecordTest,
+): Promise<boolean> {
   const { store, clock, identity } = node;
   const range = { lower: EMPTY_BYTES, upper: undefined };
   try {

@@ -45,11 +45,12 @@ describe.each([
 
   test("waits until there is memory, through every interface", () => {
     runShort();
-    const ops = [{ op: "get", bucket: "b", key: "k0" }];
+    const body = JSON.stringify({ ops: [{ op: "get", bucket: "b", key: "k0" }] });
+    const headers = { "Content-Length": `${body.length}` };
     let endedCount = 0;
     const reads = [
       ...keys.map((key) => cluster.send(0, `/v1/kv/b/${key}`)),
-      cluster.send(0, "/v1/batch", { method: "POST", body: JSON.stringify({ ops }) }),
+      cluster.send(0, "/v1/batch", { method: "POST", headers, body }),
       cluster.send(0, "/redis/b/get/k0"),
       new SimRedis(cluster, 0).send("GET k0"),
     ].map((reading) => reading.finally(() => endedCount++));
@@ -58,7 +59,9 @@ describe.each([
     expect(get(cluster, 0, "small").text).toBe("s");
     memory.isShort = false;
     for (const answer of cluster.world.runUntil(Promise.all(reads)))
-      expect(("text" in answer ? answer.text : String(answer)).length).toBeGreaterThanOrEqual(VALUE.length);
+      expect(("text" in answer ? answer.text : String(answer)).length).toBeGreaterThanOrEqual(
+        VALUE.length,
+      );
   });
 
   test("is refused at its deadline, unless it keeps no value", () => {
@@ -73,9 +76,15 @@ test("a burst of large reads is noticed before its first response, and small rea
   put(cluster, 1, "large", VALUE);
   put(cluster, 1, "small", "s");
   const { clients, local } = cluster.clusterOf(0);
-  const request = { consistency: levelConsistency("QUORUM", 3, true), timeoutMs: 2000, session: "" };
+  const request = {
+    consistency: levelConsistency("QUORUM", 3, true),
+    timeoutMs: 2000,
+    session: "",
+  };
   const burst = (key: string) =>
-    cluster.world.runUntil(Promise.all(times(320).map(() => clients.keys.read("b", utf8(key), request))));
+    cluster.world.runUntil(
+      Promise.all(times(320).map(() => clients.keys.read("b", utf8(key), request))),
+    );
   using lookups = spyOn(local.store, "sizeOf");
   using reservations = spyOn(ValueMemory.prototype, "take");
   burst("small");
@@ -89,8 +98,9 @@ test("a burst of large reads is noticed before its first response, and small rea
 });
 
 test("writes beside a large sibling leave their coordinator one by one, and all are stored", () => {
-  const { cluster } = siteOf({ valueBytesMax: 4 * MIB }, 128 * MIB);
-  expect(put(cluster, 0, "k", "v".repeat(2.1 * MIB)).status).toBe(204);
+  const { cluster } = siteOf({ valueBytesMax: 4 * MIB }, 192 * MIB);
+  const context = put(cluster, 0, "k", "first").headers.get("X-Causal-Context")!;
+  expect(put(cluster, 0, "k", "v".repeat(2.5 * MIB)).status).toBe(204);
   const { start } = Replication.prototype;
   const startsMs = new Set<number>();
   using _ = spyOn(Replication.prototype, "start").mockImplementation(function (this: Replication) {
@@ -100,7 +110,7 @@ test("writes beside a large sibling leave their coordinator one by one, and all 
   const { keys } = cluster.clusterOf(0).clients;
   const writes = times(4).map((at) => {
     const request = emptyWrite("put", levelConsistency("QUORUM", 3, true), 2000);
-    return keys.write("b", utf8("k"), { ...request, value: utf8(`${at}`) });
+    return keys.write("b", utf8("k"), { ...request, context, value: utf8(`${at}`) });
   });
   const [last] = cluster.world.runUntil(Promise.all(writes)).slice(-1);
   expect(startsMs.size).toBe(4);
