@@ -257,7 +257,11 @@ describe("memory", () => {
     const problemOf = (path: string, commands: unknown) => {
       const body = JSON.stringify(commands);
       const headers = { ...bearer("admin"), "Content-Length": `${body.length}` };
-      const { status, text } = cluster.request(0, `/redis/app${path}`, { method: "POST", headers, body });
+      const { status, text } = cluster.request(0, `/redis/app${path}`, {
+        method: "POST",
+        headers,
+        body,
+      });
       expect(text).toContain("commands that have run");
       const { retry, error } = JSON.parse(text);
       return [status, retry, error.split(" ")[0]];
