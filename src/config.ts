@@ -209,8 +209,8 @@ export const SETTINGS = {
   memoryLimitBytes: setting("requests", size("0", "100TiB"), 0,
     "The memory available to the process, without mapped files. A large request body that would take usage above 80 " +
     "% of it gets HTTP 503 overloaded. Once usage is above 80 %, all writes except DELETE get that error. " +
-    "Reads of values above 64 KiB wait for memory first. 0 means the memory of the machine, or the lower of the cgroup's " +
-    "memory.max and memory.high.", "memory-limit"),
+    "Reads of values above 64 KiB wait for memory first. 0 means the memory of the machine, or the lower of the " +
+    "cgroup's memory.max and memory.high.", "memory-limit"),
   shutdownTimeoutMs: setting("requests", duration("0", "10m"), ms("10s"),
     "How long a stopping node waits for requests in flight. 0 closes them at once."),
 

@@ -1,10 +1,10 @@
 /**
- * The memory for the stored values that requests copy (docs/decisions/load.md#large-reads). A request reserves it before
- * it reads, and waits if there is none. A node has one pool for reads and one for the writes that it coordinates.
+ * The memory for the stored values that requests copy (docs/decisions/load.md#large-reads). A request reserves it
+ * before it reads, or waits. A node has one pool for reads and one for the writes that it coordinates.
  *
- * The size of a key takes a lookup, which a request makes only in a bucket with large values (`value-sizes.ts`). So that
- * a burst cannot come before the first of those, a sample of the other requests makes it too. Where this node has no
- * copy, the size that the bucket has shown last stands in.
+ * The size of a key takes a lookup, which a request makes only in a bucket with large values (`value-sizes.ts`). A
+ * sample of the other requests makes it too, so that a sudden burst is noticed. Where this node has no copy, the size
+ * that the bucket has shown last stands in.
  *
  * Invariant: a request never waits while it holds some of the same pool, and a replica's merge never waits at all.
  *

@@ -308,7 +308,8 @@ function strongNOf(question: ContentQuestion): number | undefined {
 function stillScanning(bucket: string): HutchError {
   return new HutchError(
     "unavailable",
-    `Cannot change the kind of bucket "${bucket}": a node is still scanning its tombstones; retry when they are collected`,
+    `Cannot change the kind of bucket "${bucket}": a node is still scanning its tombstones; ` +
+      "retry when they are collected",
     { data: { isScanning: true } },
   );
 }
