@@ -6,7 +6,7 @@
  * target fails, the member goes back. A crash in between loses it.
  */
 import type { BucketCommands } from "./bucket-commands.ts";
-import { maySplit, refusedMove } from "./cross-slot.ts";
+import { expectSplit } from "./cross-slot.ts";
 import { CommandError, type Reply } from "./reply.ts";
 import { SYNTAX_ERROR, Words } from "./words.ts";
 
@@ -89,7 +89,7 @@ async function moveBetweenLists(
 
 function expectMovable(bucket: BucketCommands, name: string, source: string, target: string): void {
   for (const key of [source, target]) bucket.expectAllowed(key, undefined, []);
-  if (!maySplit(bucket)) throw refusedMove(name);
+  expectSplit(bucket, name, "between two keys");
 }
 
 async function addOrPutBack(

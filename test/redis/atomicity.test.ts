@@ -250,14 +250,16 @@ for (const [kind, properties] of Object.entries(KINDS))
       );
       const heavy = ["ZADD big 0 new", ...times(50).map(() => "ZRANK big m1"), "SET after 1"];
       const replies = a.ask(
+        "HELLO 2",
         "ZADD big 0 before",
         "MULTI",
         ...heavy.slice(0, -1),
         "EXEC",
         "ZADD big 0 behind",
       );
-      expect(messageOf(list(replies.at(-2))[0])).toContain("nothing of it is stored");
-      expect(messageOf(list(world.runUntil(a.exec(...heavy))).at(-1))).toContain("has not run");
+      expect(messageOf(replies.at(-2))).toContain("nothing of it is stored");
+      const afterStep = list(world.runUntil(a.exec("SET first 1", ...heavy)));
+      expect(messageOf(afterStep.at(-1))).toContain("has not run");
       expect(a.ask("ZMSCORE big before new behind", "GET after")).toEqual([["0", null, "0"], null]);
     });
 

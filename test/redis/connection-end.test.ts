@@ -84,7 +84,7 @@ test.each(["{}", '{"strong":true}'])("without a quorum, a bucket %s never replie
   const script = ["EVAL", "return redis.call('get', KEYS[1])", "1", "a"];
   for (const command of ["GET a", "MGET a b", "INCR a", script])
     expect(client.ask(command).map(codeIn)).toEqual(["UNAVAILABLE"]);
-  const [inTransaction] = client.ask("MULTI", "GET a", "EXEC")[2] as unknown[];
+  const inTransaction = client.ask("HELLO 2", "MULTI", "GET a", "EXEC").at(-1);
   expect(codeIn(inTransaction)).toBe("UNAVAILABLE");
 });
 

@@ -35,6 +35,8 @@ const NOT_ATOMIC: readonly (readonly Command[])[] = [
   ["SET a 1", "set c 1 ex 60 nx"],
   ["SET a 1", "SET b 1 GET"],
   ["SET a 1", "EXPIRE b 60 NX"],
+  ["INCR a", "EXPIRE b 0"],
+  ["EXPIRE b 60", "INCR a", "INCR b"],
   ["INCR a", "DEL a b"],
   ["INCR a", "COPY a c"],
   ["INCR a", script("'INCR', KEYS[1]", "b")],
@@ -51,9 +53,19 @@ const SERVED: readonly (readonly Command[])[] = [
   ["GET b", "INCR a", "EXPIRE a 60 NX", "MGET a b", "KEYS *", "PUBLISH news a", "PING"],
   ["SUNIONSTORE t s none", "SADD t n"],
   ["COPY a c", "INCR c"],
+  // Celery counts the parts of a chord so.
+  ["ZADD j 1 x", "ZCOUNT j -inf +inf", "GET a", "EXPIRE j 60", "EXPIRE a 60", "EXPIRE b 60"],
   ["RPUSH l z", "RPOPLPUSH l l", "SMOVE s s m"],
   ["GET a", script("'INCR', KEYS[2]", "a", "b")],
 ];
+
+/** The reply to `EXEC`, or the refusal in place of `QUEUED` for which it has discarded the transaction. */
+function outcomeOf(replies: readonly Parsed[]): Parsed {
+  const refusal = replies.slice(0, -1).find((reply) => reply instanceof Error);
+  expect(String(replies.at(-1)).includes("EXECABORT")).toBe(refusal !== undefined);
+  expect(String(replies.at(-1))).not.toContain("CROSSSLOT");
+  return refusal ?? replies.at(-1)!;
+}
 
 function siteOf(kind: keyof typeof KINDS, nodes: number, flags = {}) {
   const cluster = new SimCluster(`cross slot ${kind}`, { nodes, flags }).form();
@@ -77,7 +89,7 @@ function siteOf(kind: keyof typeof KINDS, nodes: number, flags = {}) {
   const exec = (way: string, commands: readonly Command[]) =>
     way === "HTTP"
       ? post("/redis/app/multi-exec", commands.map(wordsOf))
-      : cluster.world.runUntil(a.exec(...commands));
+      : outcomeOf(a.ask("MULTI", ...commands, "EXEC"));
   const state = () => b.ask("KEYS *", "MGET a b", "TTL b", "SMEMBERS s", "LRANGE l 0 -1");
   return { cluster, a, b, run, exec, state };
 }
@@ -124,6 +136,8 @@ describe.each([
   test("a batch is refused after WATCH, which ends with it", () => {
     a.ask(...FILLING, "WATCH a");
     expect(exec("the port", ["SET a 1", "SET b 1"])).toEqual(crossSlot);
+    a.ask("WATCH a");
+    expect(exec("the port", ["INCR a", "EXPIRE b 60"])).toEqual(crossSlot);
     expect(b.ask("MGET a b", "INCR a")).toEqual([["10", "10"], 11]);
     expect(exec("the port", ["SET a 1", "SET b 1"])).toEqual(["OK", "OK"]);
   });
@@ -134,9 +148,10 @@ describe.each([
     expect(a.ask("GET a")).toEqual(["10"]);
   });
 
-  test("a client that may be phpredis 5 gets the refusal for each command", () => {
-    const replies = new SimRedis(cluster, 0).ask("MULTI", "DECR a", "INCR b", "EXEC");
-    expect(replies.at(-1)).toEqual([crossSlot, crossSlot]);
+  test("a client that may be phpredis 5 is refused in place of QUEUED too", () => {
+    const replies = new SimRedis(cluster, 0).ask("MULTI", "DECR a", "INCR b", "INCR c", "EXEC");
+    expect(replies.slice(1, -1)).toEqual(["QUEUED", crossSlot, "QUEUED"]);
+    expect(String(replies.at(-1))).toContain("EXECABORT");
   });
 });
 

@@ -121,7 +121,7 @@ describe("rights", () => {
     for (const id of ["metrics", "elsewhere"]) {
       expect(errorCount(clientOf(id).ask(...scripts))).toBe(scripts.length);
       for (const words of scripts) {
-        expect(clientOf(id).ask("MULTI", words, "EXEC")[2]).toEqual(refusal("EXECABORT"));
+        expect(clientOf(id).ask("MULTI", words, "EXEC")).toEqual(["OK", refusal("NOPERM"), refusal("EXECABORT")]);
         expect(http(id, "/redis/app", words).status).toBe(403);
       }
     }
@@ -136,7 +136,7 @@ describe("rights", () => {
   test("a revoked token can do nothing, and its open transaction does not run", () => {
     const { clientOf, revokeAll } = site();
     const [client, inTransaction] = [clientOf("app"), clientOf("app")];
-    inTransaction.ask("MULTI", "PING");
+    inTransaction.ask("HELLO 2", "MULTI", "PING");
     revokeAll();
     const commands = ["PING", "INFO", "SCRIPT FLUSH", "SUBSCRIBE a", "PUBLISH a b", "GET a"];
     expect(client.ask(...commands)).toEqual(commands.map(() => refusal("NOAUTH")));
@@ -278,6 +278,8 @@ describe("memory", () => {
   test("near the limit, writes are refused and deletions are not", () => {
     memory.isOver = true;
     expect(client.ask("SET other 1", "DEL other")).toEqual([refusal("near its memory limit"), 0]);
+    const [, , refused] = clientOf("app").ask("MULTI", "SET other 1", "EXEC");
+    expect(refused).toEqual(refusal("closed after *1\r\n-UNAVAILABLE"));
   });
 
   test("the transactions of all connections share the room, and give it back", () => {

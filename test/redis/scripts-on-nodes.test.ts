@@ -85,8 +85,8 @@ describe("a script", () => {
   test("shares the meter with the other scripts of its transaction", () => {
     const script = ["EVAL", "redis.call('INCR', KEYS[1]) string.rep('a', 3e7)", "1", "n"];
     expect(client.ask(script, script, script, "GET n").at(-1)).toBe("3");
-    const replies = client.ask("MULTI", script, script, script, "EXEC", "GET n");
-    expect(messageOf((replies.at(-2) as Parsed[])[0])).toContain("nothing of it is stored");
+    const replies = client.ask("HELLO 2", "MULTI", script, script, script, "EXEC", "GET n");
+    expect(messageOf(replies.at(-2))).toContain("nothing of it is stored");
     expect(replies.at(-1)).toBe("3");
   });
 });

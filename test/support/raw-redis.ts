@@ -23,7 +23,7 @@ export async function errorsOf(
     if (lines.at(-1) === END) resolve();
   });
   const send = async (): Promise<void> => {
-    for (const words of [...commands, ["ECHO", END]]) {
+    for (const words of [["HELLO", "2"], ...commands, ["ECHO", END]]) {
       const text = `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
       if (!socket.write(text, "latin1")) await once(socket, "drain");
     }

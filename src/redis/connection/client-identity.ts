@@ -29,7 +29,7 @@ export class ClientIdentity {
 
   /**
    * phpredis 5 cannot read a failed `EXEC`: it hangs, or in a pipeline reports success. It sends no handshake, and
-   * writes commands in capitals. Older versions of ioredis send none either, but write them in lower case.
+   * writes commands in capitals, as redigo and node-redis 4.6 do too. Older versions of ioredis write lower case.
    */
   mayBePhpredis(commandName: string): boolean {
     return !this.hasHandshake && commandName === commandName.toUpperCase();

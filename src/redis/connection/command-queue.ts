@@ -5,6 +5,7 @@
  * all later ones for it.
  */
 import { attempt } from "../../base/errors.ts";
+import { expectWritable } from "../../quorum/read-only.ts";
 import { ANY_VERSION, wordsOfStep } from "../atomic-step.ts";
 import type { BucketCommands } from "../bucket-commands.ts";
 import { type Parsed, keysOf, knownCommand, parseCommand } from "../commands/command-table.ts";
@@ -62,6 +63,11 @@ export class CommandQueue {
 
   get maySplit(): boolean {
     return maySplit(this.#bucket);
+  }
+
+  /** @throws HutchError `read-only` */
+  expectWritable(): void {
+    expectWritable(this.#bucket.world.store.buckets.properties(this.bucket));
   }
 
   get hasDefaultTtl(): boolean {

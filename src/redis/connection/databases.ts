@@ -113,6 +113,15 @@ export class Databases {
     [this.#selected, this.#isRefused] = [this.#queueOf(bucket), false];
   }
 
+  /** The queue that `select` would choose. @throws as `select` */
+  selectedBy(words: Words): CommandQueue {
+    const restore = this.saveSelection();
+    this.select(words);
+    const queue = this.#selected;
+    restore();
+    return queue;
+  }
+
   deselect(): void {
     const { world, buckets } = this.#node;
     const commands = new BucketCommands(world, buckets[0]!, WITHOUT_DATABASE, this.channels);

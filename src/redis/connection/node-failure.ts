@@ -7,6 +7,7 @@
  */
 import { type ErrorCode, HutchError, messageOf } from "../../base/errors.ts";
 import { byteTextOf } from "../byte-text.ts";
+import { Abandoned } from "../limits/meter.ts";
 import { CommandError, Failure } from "../reply.ts";
 
 /** A retry does not help, but the command is not at fault either. */
@@ -21,6 +22,11 @@ const NOT_PERMITTED: readonly ErrorCode[] = ["forbidden", "read-only"];
 
 export function nodeFailure(thrown: unknown): Failure {
   return new Failure(byteTextOf(`${redisCodeOf(thrown)} ${messageOf(thrown)}`));
+}
+
+/** False for the errors that Redis has too, such as `WRONGTYPE`. */
+export function isUnserved(thrown: unknown): boolean {
+  return thrown instanceof Abandoned || !(thrown instanceof CommandError);
 }
 
 /** The failure that stands for several: one that may still take effect, or else the first. */

@@ -1,13 +1,14 @@
 /** The keys that a connection has watched, and the commands that it has queued between `MULTI` and `EXEC`. */
-import type { CommandQueue } from "./command-queue.ts";
-import { CrossSlot } from "../cross-slot.ts";
+import { type CommandQueue, mistakeIn } from "./command-queue.ts";
+import type { Databases } from "./databases.ts";
 import type { GatheredReplies } from "./gathered-replies.ts";
 import { gravestOf } from "./node-failure.ts";
-import { CommandError, Failure, OK, type Reply, Status } from "../reply.ts";
+import { CommandError, type Failure, OK, type Reply, Status } from "../reply.ts";
 import { WORD_BYTES } from "./resp.ts";
 import { NO_LIST, type RespReply, shaped } from "./resp-shapes.ts";
-import { type Outcome, Transaction, type Watched } from "./transaction.ts";
-import { isFlushMode } from "../words.ts";
+import { type Outcome, Transaction, type Watched, partsOf } from "./transaction.ts";
+import { TransactionWrites } from "./transaction-writes.ts";
+import { Words, isFlushMode } from "../words.ts";
 
 /** Beyond them `EXEC` discards the transaction. */
 export const QUEUED_MAX = 10_000;
@@ -30,8 +31,6 @@ export function sizeRefusal(commandCount: number, bytes: number): string | undef
 /** The interface that `EXEC` needs from its connection. */
 export interface TransactionHost {
   readonly gathered: GatheredReplies;
-  /** The client may be unable to read an error in place of the list of replies. */
-  readonly needsList: boolean;
   /** The queue of the currently selected database. */
   queue(): CommandQueue;
   /** Returns a function that selects the currently selected database again. */
@@ -48,6 +47,9 @@ export class OpenTransaction {
   /** From `MULTI` on. */
   #queued: Queued[] | undefined;
   #bytes = 0;
+  #writes = new TransactionWrites(false);
+  /** The database of the last queued `SELECT`. */
+  #selected: CommandQueue | undefined;
   /** One of the commands can never run, so none will. */
   #isSpoilt = false;
   /** The key of the last `WATCH`, unless that named several. */
@@ -59,12 +61,17 @@ export class OpenTransaction {
     return this.#queued !== undefined;
   }
 
+  /** The number of commands that `EXEC` would run. */
+  get length(): number {
+    return this.#queued?.length ?? 0;
+  }
+
   /** The bytes of the queued commands. */
   get heldBytes(): number {
     return this.#isSpoilt ? 0 : this.#bytes;
   }
 
-  /** One of its commands, or its `WATCH`, was refused before it came here: `EXEC` must not run the others. */
+  /** One of its commands, or its `WATCH`, was refused: `EXEC` must not run the others. */
   spoil(): void {
     this.#isSpoilt = true;
     if (this.isOpen) this.#queued = [];
@@ -73,6 +80,8 @@ export class OpenTransaction {
   begin(): Reply {
     if (this.isOpen) throw new CommandError("ERR MULTI calls can not be nested");
     this.#queued = [];
+    this.#writes = new TransactionWrites(this.#watched.length > 0);
+    this.#selected = undefined;
     return OK;
   }
 
@@ -102,14 +111,39 @@ export class OpenTransaction {
     return OK;
   }
 
-  /** @param mistake why the command can never run */
-  add(words: Queued, mistake: string | undefined): Reply {
+  /**
+   * Refuses here what `EXEC` would refuse, because some libraries see an error only in place of `QUEUED`.
+   *
+   * @param isOwn the command is about the connection or the server
+   * @throws CommandError, HutchError; `EXEC` then runs nothing
+   */
+  add(words: Queued, isOwn: boolean, databases: Databases): Reply {
     this.#bytes += queuedBytesOf(words);
-    const refusal = sizeRefusal(this.#queued!.length + 1, this.#bytes) ?? mistake;
-    this.#isSpoilt ||= refusal !== undefined;
-    if (this.#isSpoilt) this.#queued = [];
-    else this.#queued!.push(words);
-    return refusal === undefined ? QUEUED : new Failure(refusal);
+    try {
+      const refusal =
+        sizeRefusal(this.length + 1, this.#bytes) ?? (isOwn ? undefined : mistakeIn([words]));
+      if (refusal !== undefined) throw new CommandError(refusal);
+      if (this.#isSpoilt) return QUEUED;
+      if (!isOwn) this.#expectServed(words, databases);
+      else if (words[0]!.toUpperCase() === "SELECT")
+        this.#selected = databases.selectedBy(new Words(words.slice(1)));
+    } catch (thrown) {
+      this.spoil();
+      throw thrown;
+    }
+    this.#queued!.push(words);
+    return QUEUED;
+  }
+
+  #expectServed(words: Queued, databases: Databases): void {
+    const isFlush = isFlushAll(words);
+    const parts = isFlush ? [["FLUSHDB"]] : partsOf(words);
+    for (const queue of isFlush ? databases.allToFlush() : [this.#selected ?? databases.selected])
+      for (const part of parts) {
+        const placed = queue.placeOf(part);
+        if (placed.written?.length !== 0) queue.expectWritable();
+        this.#writes.add(queue, placed);
+      }
   }
 
   reset(): void {
@@ -136,18 +170,17 @@ export class OpenTransaction {
     const restoreSelection = host.saveSelection();
     const transaction = transactionOf(queued, host, restoreSelection);
     try {
+      // Since the commands were queued, a script may have been loaded, or a cache may have ceased to be one.
       transaction.expectAtomic(watched.length > 0);
     } catch (thrown) {
       restoreSelection();
-      if (!(thrown instanceof CrossSlot) || !host.needsList) throw thrown;
-      const failure = host.failureOf(thrown);
-      return queued.map(() => failure);
+      throw thrown;
     }
     if (watched.length > 0 && this.#asksForRepeat(transaction, watched)) return NO_LIST;
     const outcomes = await transaction.run(watched);
     if (outcomes === undefined) return NO_LIST;
     // Many libraries overlook errors in the list.
-    const unserved = host.needsList ? [] : transaction.unserved;
+    const { unserved } = transaction;
     if (unserved.length > 0) throw gravestOf(unserved);
     return outcomes.map((outcome, at) => {
       const words = queued[at]!;

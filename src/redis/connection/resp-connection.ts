@@ -11,12 +11,11 @@ import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
 import { type ClientGate, type ObservedCommand, UNMETERED, operationOf } from "./client-gate.ts";
-import { mistakeIn } from "./command-queue.ts";
 import { ClientIdentity } from "./client-identity.ts";
 import { commandNamed, expectWords } from "../commands/command-table.ts";
 import { type DatabaseNode, Databases } from "./databases.ts";
 import { GatheredReplies } from "./gathered-replies.ts";
-import { nodeFailure } from "./node-failure.ts";
+import { isUnserved, nodeFailure } from "./node-failure.ts";
 import { CommandError, Failure, OK, Pairs, type Reply, Status } from "../reply.ts";
 import {
   type CommandLimits,
@@ -29,7 +28,7 @@ import {
 import type { TurnEnd } from "./turn-end.ts";
 import { SYNTAX_ERROR, Words, lengthOf } from "../words.ts";
 import { OpenTransaction, flushAll, isFlushAll } from "./open-transaction.ts";
-import { Pushes, type RespReply, shaped } from "./resp-shapes.ts";
+import { CutList, Pushes, type RespReply, shaped } from "./resp-shapes.ts";
 import { REDIS_VERSION, SERVER_COMMANDS, hasSection } from "./server-commands.ts";
 import { subscriberReply } from "../pubsub/subscribe-commands.ts";
 import { Subscriber } from "../pubsub/subscriber.ts";
@@ -45,7 +44,7 @@ export interface RespNode extends DatabaseNode {
 }
 
 interface Answer {
-  reply: RespReply | undefined;
+  reply: RespReply | CutList | undefined;
   /** The protocol version when the command arrived. */
   version: RespVersion;
   readonly places: number;
@@ -164,6 +163,8 @@ export class RespConnection implements SocketClient {
   #placesMax = (READING_PLACES * PENDING_BYTES) / ANSWER_BYTES;
   #isEnding = false;
   #hasInputEnded = false;
+  /** No further reply is sent. */
+  #isMute = false;
   /** Aborts with the end of the input. */
   readonly #waits = new AbortController();
   readonly #signal = this.#waits.signal;
@@ -355,7 +356,9 @@ export class RespConnection implements SocketClient {
     const observed = this.#gate.observe(name, operation);
     const gathered =
       name === "EXEC" ? new GatheredReplies(this.#node.world.clock, this.#waits) : undefined;
-    let reply: RespReply | Promise<RespReply>;
+    const isListDue = name === "EXEC" && this.#identity.mayBePhpredis(words[0]!);
+    const listLength = isListDue ? this.#transaction.length : 0;
+    let reply: RespReply | CutList | Promise<RespReply>;
     try {
       this.#guard(name, words.length, bytes);
       if (command?.isWrite === true && !isQueued && this.#databases.selected.hasDefaultTtl)
@@ -363,7 +366,7 @@ export class RespConnection implements SocketClient {
       const isPlain = command !== undefined && !isQueued && this.#subscriber.count === 0;
       reply = isPlain ? this.#onKeys(name, words) : this.#replyTo(name, words, observed, gathered);
     } catch (thrown) {
-      reply = this.#failureOf(thrown, observed);
+      reply = this.#failedReply(thrown, observed, listLength);
     }
     const places =
       (command?.isWrite === true ? 1 : READING_PLACES) + Math.floor(textBytes / PLACE_BYTES);
@@ -378,14 +381,7 @@ export class RespConnection implements SocketClient {
     this.#places += places;
     this.#commandBytes += commandBytes;
     if (!(reply instanceof Promise)) answer.reply = ended(observed, reply);
-    else {
-      const end = this.#gate.begin();
-      const settle = (later: RespReply): void => {
-        this.#settle(answer, ended(observed, later));
-        end();
-      };
-      reply.then(settle, (thrown: unknown) => settle(this.#failureOf(thrown, observed)));
-    }
+    else this.#settleLater(answer, reply, observed, listLength);
     return true;
   }
 
@@ -413,10 +409,28 @@ export class RespConnection implements SocketClient {
     }
   }
 
-  #settle(answer: Answer, reply: RespReply): void {
-    answer.reply = reply;
-    answer.gathered?.sending();
-    if (this.#answers[0] === answer) this.#advanceSoon();
+  #settleLater(
+    answer: Answer,
+    reply: Promise<RespReply>,
+    observed: ObservedCommand,
+    listLength: number,
+  ): void {
+    const end = this.#gate.begin();
+    const settle = (later: RespReply | CutList): void => {
+      answer.reply = ended(observed, later);
+      answer.gathered?.sending();
+      if (this.#answers[0] === answer) this.#advanceSoon();
+      end();
+    };
+    reply.then(settle, (thrown: unknown) => settle(this.#failedReply(thrown, observed, listLength)));
+  }
+
+  /** @param listLength the commands of an `EXEC` whose client may need a list; otherwise 0 */
+  #failedReply(thrown: unknown, observed: ObservedCommand, listLength: number): Failure | CutList {
+    const failure = this.#failureOf(thrown, observed);
+    if (listLength === 0 || !isUnserved(thrown)) return failure;
+    this.stop();
+    return new CutList(failure, listLength);
   }
 
   #replyTo(
@@ -432,7 +446,7 @@ export class RespConnection implements SocketClient {
       this.#control(name, words, observed, gathered);
     if (control !== undefined) return control;
     if (this.#transaction.isOpen && name !== "QUIT" && name !== "RESET")
-      return this.#transaction.add(words, this.#isOwn(name) ? undefined : mistakeIn([words]));
+      return this.#transaction.add(words, this.#isOwn(name), this.#databases);
     if (name === "INFO" && hasSection(words.slice(1), "Keyspace"))
       return this.#node.keyspace.renew(words.length === 1).then(() => this.#runOwn(name, words)!);
     const own = this.#runOwn(name, words);
@@ -465,7 +479,6 @@ export class RespConnection implements SocketClient {
       case "EXEC":
         return this.#transaction.exec({
           gathered: gathered!, // `#take` makes one for this command
-          needsList: this.#identity.mayBePhpredis(words[0]!),
           queue: () => this.#databases.selected,
           saveSelection: () => this.#databases.saveSelection(),
           allToFlush: () => this.#databases.allToFlush(),
@@ -548,7 +561,7 @@ export class RespConnection implements SocketClient {
     let count = 0;
     for (const { reply, version, places, commandBytes, messageBytes, gathered } of this.#answers) {
       if (reply === undefined || scratch.length > PIECE_BYTES) break;
-      if (!this.#replyWriter.write(scratch, reply, version, PIECE_BYTES)) break;
+      if (!this.#isMute && !this.#write(reply, version)) break;
       this.#places -= places;
       this.#commandBytes -= commandBytes;
       if (messageBytes !== undefined) this.#subscriber.sent(messageBytes);
@@ -559,15 +572,25 @@ export class RespConnection implements SocketClient {
     this.#answers.splice(0, count);
     const likely = Math.ceil((PENDING_BYTES * Math.max(1, count)) / scratch.length);
     this.#placesMax = Math.min(PLACES_MAX, READING_PLACES * likely);
-    this.#outlet.write(scratch.buffer, scratch.length);
+    if (scratch.length > 0) this.#outlet.write(scratch.buffer, scratch.length);
     // A long piece leaves a grown buffer and the socket's copy behind, and one reply may have many such pieces.
     if (scratch.length > PIECE_BYTES) this.#node.world.guard?.noteGarbage(2 * scratch.length);
+    return true;
+  }
+
+  /** Returns whether the reply is complete, and otherwise goes on at the next call. */
+  #write(reply: RespReply | CutList, version: RespVersion): boolean {
+    if (!(reply instanceof CutList))
+      return this.#replyWriter.write(scratch, reply, version, PIECE_BYTES);
+    if (!this.#write(reply.items, version)) return false;
+    scratch.length--;
+    this.#isMute = true;
     return true;
   }
 }
 
 /** Some refusals are replies, and were never thrown. */
-function ended(observed: ObservedCommand, reply: RespReply): RespReply {
+function ended(observed: ObservedCommand, reply: RespReply | CutList): RespReply | CutList {
   if (reply instanceof Failure && !observed.hasFailed) observed.fail(new CommandError(reply.text));
   observed.end();
   return reply;

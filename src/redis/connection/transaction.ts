@@ -1,7 +1,7 @@
 /**
  * `MULTI` and `EXEC`, for the port and for HTTP.
  *
- *   - A transaction that writes several keys is refused, unless it is only a batch or may be split (`cross-slot.ts`).
+ *   - A transaction that writes several keys is refused, unless it is a batch or may be split (`transaction-writes.ts`).
  *   - The commands on one key are one atomic step (`atomic-step.ts`). `DEL`, `EXISTS`, `MGET` and `MSET` count as one
  *     command for each of their keys.
  *   - Steps run one after the other, in the order of their last commands. Neighbours with the same commands run side by
@@ -14,11 +14,11 @@
  */
 import { HutchError } from "../../base/errors.ts";
 import { ANY_VERSION } from "../atomic-step.ts";
-import { isBatchWrite, refusedTransaction } from "../cross-slot.ts";
 import { CommandQueue, type Placed } from "./command-queue.ts";
 import { CommandError, OK, REPLY_BYTES_MAX, type Reply, ReplyRoom, textBytesOf } from "../reply.ts";
 import type { GatheredReplies } from "./gathered-replies.ts";
-import { Abandoned } from "../limits/meter.ts";
+import { isUnserved } from "./node-failure.ts";
+import { TransactionWrites } from "./transaction-writes.ts";
 
 export type Outcome = PromiseSettledResult<Reply>;
 
@@ -78,6 +78,17 @@ const SPLIT: Readonly<Record<string, readonly [words: number, join: typeof sum]>
   MSET: [2, () => OK],
 };
 
+/** The command itself, or one command for each of its keys. */
+export function partsOf(given: readonly string[]): readonly (readonly string[])[] {
+  const name = given[0]!.toUpperCase();
+  const size = Object.hasOwn(SPLIT, name) ? SPLIT[name]![0] : Infinity;
+  if (given.length <= size + 1 || (given.length - 1) % size !== 0) return [given];
+  const parts: string[][] = [];
+  for (let at = 1; at < given.length; at += size)
+    parts.push([name === "MSET" ? "SET" : name, ...given.slice(at, at + size)]);
+  return parts;
+}
+
 export class Transaction {
   readonly #segments: Segment[] = [{ steps: new Map(), others: [] }];
   /** The outcome of each command, once all has run. */
@@ -91,19 +102,9 @@ export class Transaction {
 
   /** @throws CommandError, HutchError where the command can never run, or the client may not run it */
   add(queue: CommandQueue, given: readonly string[]): void {
-    const name = given[0]!.toUpperCase();
-    const [size = Infinity, join] = Object.hasOwn(SPLIT, name) ? SPLIT[name]! : [];
-    if (join === undefined || given.length <= size + 1 || (given.length - 1) % size !== 0) {
-      const part = this.#addPart(queue, given);
-      this.#results.push(() => part.outcome);
-      return;
-    }
-    const parts: Part[] = [];
-    for (let at = 1; at < given.length; at += size)
-      parts.push(
-        this.#addPart(queue, [name === "MSET" ? "SET" : name, ...given.slice(at, at + size)]),
-      );
-    this.#results.push(() => joined(parts, join));
+    const parts = partsOf(given).map((words) => this.#addPart(queue, words));
+    if (parts.length === 1) this.#results.push(() => parts[0]!.outcome);
+    else this.#results.push(() => joined(parts, SPLIT[given[0]!.toUpperCase()]![1]));
   }
 
   /** `FLUSHALL`, as one `FLUSHDB` for each of the databases. */
@@ -137,12 +138,9 @@ export class Transaction {
 
   /** Call it before `run`. @throws CrossSlot */
   expectAtomic(isWatching: boolean): void {
-    const writes = this.#units.flatMap(({ queue, parts }) =>
-      parts.flatMap(({ placed }) => (placed.written?.length === 0 ? [] : [{ queue, placed }])),
-    );
-    if (!writesSeveralKeys(writes) || writes.every(({ queue }) => queue.maySplit)) return;
-    if (isWatching || !writes.every(({ placed }) => isBatchWrite(placed.words)))
-      throw refusedTransaction();
+    const writes = new TransactionWrites(isWatching);
+    for (const { queue, parts } of this.#units)
+      for (const { placed } of parts) writes.add(queue, placed);
   }
 
   /**
@@ -207,17 +205,6 @@ export class Transaction {
 }
 
 const nameOf = ({ bucket }: CommandQueue, key: string): string => `${bucket}/${key}`;
-
-function writesSeveralKeys(writes: readonly { queue: CommandQueue; placed: Placed }[]): boolean {
-  const names = new Set<string>();
-  for (const { queue, placed } of writes) {
-    if (placed.written === undefined) return true;
-    // A script is stopped at the second key that it writes.
-    if (writes.length === 1 && placed.words[0] === "EVAL") return false;
-    for (const key of placed.written) if (names.add(nameOf(queue, key)).size > 1) return true;
-  }
-  return false;
-}
 
 /** `undefined` for a queue in which a command may touch any key. */
 function keysByQueue(
@@ -331,8 +318,7 @@ function within(replies: ReplyRoom, outcome: Outcome): Outcome {
 }
 
 function isUnstored(outcome: Outcome): outcome is PromiseRejectedResult {
-  if (outcome.status === "fulfilled") return false;
-  return outcome.reason instanceof Abandoned || !(outcome.reason instanceof CommandError);
+  return outcome.status === "rejected" && isUnserved(outcome.reason);
 }
 
 function joined(parts: readonly Part[], join: typeof sum): Outcome {

@@ -22,7 +22,7 @@ import {
 } from "../../../quorum/operation.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { resultLost } from "../../peers/forwarded-writes.ts";
-import { expectWritable } from "../../keys/request/impossible-write.ts";
+import { expectWritable } from "../../../quorum/read-only.ts";
 import { inTime, pendingWrite } from "../../keys/request/pending-write.ts";
 
 interface Keys {

@@ -16,6 +16,7 @@ import { YEAR_10000_MS } from "../../../base/text/dates.ts";
 import { type BucketKind, kindOf } from "../../../quorum/bucket-kind.ts";
 import type { Consistency } from "../../../quorum/consistency.ts";
 import { levelConsistency } from "../../../quorum/parse-consistency.ts";
+import { expectWritable } from "../../../quorum/read-only.ts";
 
 /** @param isDurable does an acknowledged write survive a power loss? */
 export function refuseImpossibleWrite(
@@ -51,16 +52,6 @@ export function refuseImpossibleWrite(
       "unavailable",
       "Cannot write durably: this node runs with fsync=os and promises nothing",
     );
-}
-
-export function expectWritable({ readOnly, links }: BucketProperties): void {
-  if (!readOnly) return;
-  throw new HutchError(
-    "read-only",
-    links.length > 0
-      ? "Cannot write: the bucket follows another cluster; write there, or set its readOnly to false"
-      : "Cannot write: an operator has made the bucket read-only; wait, or set its readOnly to false",
-  );
 }
 
 function isExpirySane(expiry: Expiry): boolean {

@@ -32,7 +32,7 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
 import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
 import { Pace } from "../../peers/pacing/pace.ts";
-import { expectWritable } from "../../keys/request/impossible-write.ts";
+import { expectWritable } from "../../../quorum/read-only.ts";
 import { DeletionRun, type RunParts } from "./deletion-run.ts";
 import { DELETIONS, DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
 import type { KeyOperations } from "./key-operations.ts";

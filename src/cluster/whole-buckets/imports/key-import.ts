@@ -9,7 +9,7 @@ import type { RestoreCounts, RestoreMode } from "../../../administration/restore
 import { expectRoomFor } from "../../../quorum/whole-value.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { importState, mayBeDeleted, untilReached } from "../../keys/replicated/import-state.ts";
-import { expectWritable } from "../../keys/request/impossible-write.ts";
+import { expectWritable } from "../../../quorum/read-only.ts";
 import { type KeyRestore, type RestoreParts } from "./key-restore.ts";
 import { quorumOf } from "../../../quorum/parse-consistency.ts";
 

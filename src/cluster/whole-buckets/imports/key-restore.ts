@@ -56,7 +56,7 @@ import type { ChunkWrites } from "../../keys/large/chunk-writes.ts";
 import { gatherState } from "../../keys/replicated/coordinate-get.ts";
 import type { Coordination } from "../../keys/replicated/coordination.ts";
 import { untilReached } from "../../keys/replicated/import-state.ts";
-import { expectWritable } from "../../keys/request/impossible-write.ts";
+import { expectWritable } from "../../../quorum/read-only.ts";
 import { CHUNK_BYTES, LargeUpload } from "../../keys/large/large-values.ts";
 import { IMPORT_MS_MAX } from "../../keys/request/imported-write.ts";
 import { SavedState, largeValuesOf, withoutExpiredLarge } from "./saved-state.ts";
