@@ -43,6 +43,7 @@ export const FINDING_CODES = [
   "kind-change-in-doubt",
   "kind-change-refused",
   "redis-writes-refused",
+  "redis-multi-key-refused",
   "strong-votes-blocked",
   "strong-votes-missing",
   "collection-held-up",

@@ -38,7 +38,7 @@ import { type Outcome, decodeOutcome } from "./minted-call.ts";
 import { Meter } from "./limits/meter.ts";
 import { type LeavingClient, PacedCommands } from "./limits/paced-commands.ts";
 import { PacedReads, type ReadGuard } from "./limits/paced-reads.ts";
-import { CommandError, Failure, OK, REPLY_BYTES_MAX, type Reply } from "./reply.ts";
+import { CommandError, CrossSlot, Failure, OK, REPLY_BYTES_MAX, type Reply } from "./reply.ts";
 import { type Entry, Room, WritesElsewhere } from "./limits/room.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
 import type { Scripts } from "./scripts.ts";
@@ -373,9 +373,8 @@ export class BucketCommands {
       return answer;
     } catch (thrown) {
       if (!(thrown instanceof WritesElsewhere)) throw thrown;
-      throw new CommandError(
-        "CROSSSLOT Cannot run the command: it writes several keys, and hutch changes one at a time",
-      );
+      const reason = "the command: it writes several keys, and hutch changes one at a time";
+      throw new CrossSlot(reason, this.bucket, [words[0]!.toUpperCase()]);
     }
   }
 

@@ -6,22 +6,10 @@
  */
 import { kindOf } from "../quorum/bucket-kind.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
-import { CommandError } from "./reply.ts";
+import { CrossSlot } from "./reply.ts";
 import { Words } from "./words.ts";
 
 const SPLIT_REMEDY = "set redis-multi-key=split on every node to change each key separately";
-
-export class CrossSlot extends CommandError {
-  readonly bucket: string;
-  /** The names of the refused commands, in capitals. */
-  readonly commands: readonly string[];
-
-  constructor(reason: string, bucket: string, commands: readonly string[]) {
-    super(`CROSSSLOT Cannot run ${reason}`);
-    this.bucket = bucket;
-    this.commands = commands;
-  }
-}
 
 export function maySplit({ world, bucket }: BucketCommands): boolean {
   if (world.multiKey === "split") return true;

@@ -67,6 +67,19 @@ export class CommandError extends Error {
   override readonly name: string = "CommandError";
 }
 
+/** The refusal of a write of several keys (`cross-slot.ts`). */
+export class CrossSlot extends CommandError {
+  readonly bucket: string;
+  /** The names of the refused commands, in capitals. */
+  readonly commands: readonly string[];
+
+  constructor(reason: string, bucket: string, commands: readonly string[]) {
+    super(`CROSSSLOT Cannot run ${reason}`);
+    this.bucket = bucket;
+    this.commands = commands;
+  }
+}
+
 /** hutch does not do what Redis would. A script that ends with this error stores nothing. */
 export class Refused extends CommandError {}
 

@@ -1,5 +1,7 @@
 /** Writes of several keys are refused unless they may be split. A move within one list is one step. */
 import { describe, expect, spyOn, test } from "bun:test";
+import { CrossSlotRefusals } from "../../src/http/gate/cross-slot-refusals.ts";
+import { CrossSlot } from "../../src/redis/reply.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Parsed, SimRedis } from "../support/sim-redis.ts";
 
@@ -153,6 +155,33 @@ describe.each([
     expect(replies.slice(1, -1)).toEqual(["QUEUED", crossSlot, "QUEUED"]);
     expect(String(replies.at(-1))).toContain("EXECABORT");
   });
+});
+
+test("the findings of any node name the refusals of the last hour, without their keys", () => {
+  const { cluster, run, exec } = siteOf("unchosen", 2);
+  const found = () =>
+    JSON.parse(cluster.request(1, "/v1/cluster/findings").text).findings.filter(
+      ({ code }) => code === "redis-multi-key-refused",
+    );
+  expect(found()).toEqual([]);
+  exec("the port", ["hset secret a 1", "SADD index secret"]);
+  exec("HTTP", ["INCR secret", "DECR b"]);
+  run("HTTP", "SMOVE secret t m");
+  run("the port", ["EVAL", "redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[2])", "2", "a", "b"]);
+  const kinds = ["EVAL", "SMOVE", "MULTI INCR DECR", "MULTI HSET SADD"];
+  const [{ nodes, message, remedy }] = found();
+  expect([nodes, message.match(/`.*?` in bucket \w+/g)]).toEqual([
+    [cluster.names[0]],
+    kinds.map((kind) => `\`${kind}\` in bucket app`),
+  ]);
+  expect([message.includes("secret"), remedy.includes("redis-multi-key=split")]).toEqual([false, true]);
+});
+
+test("a node keeps few refusals, and forgets them after an hour", () => {
+  const refusals = new CrossSlotRefusals();
+  for (const at of times(100)) refusals.note(new CrossSlot("it", `b${at}`, ["SMOVE"]), at);
+  expect(refusals.recent(100)).toHaveLength(16);
+  expect(refusals.recent(3_600_098)).toEqual([{ bucket: "b99", commands: "SMOVE" }]);
 });
 
 test("a cache does not let a transaction split the keys of another database", () => {

@@ -45,6 +45,7 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
     groupableBuckets: node.groupableBuckets?.filter(
       (bucket) => grant?.allowsBucket(bucket) !== false,
     ),
+    crossSlots: node.crossSlots?.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
     fullCaches: node.fullCaches?.filter((bucket) => grant?.allowsBucket(bucket) !== false),
     refusedKinds: node.refusedKinds?.filter((bucket) => grant?.allowsBucket(bucket) !== false),
     missingLinks: node.missingLinks?.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),

@@ -37,6 +37,7 @@ import {
   strongFindings,
   valueSizeFindings,
 } from "./bucket-findings.ts";
+import { crossSlotFindings } from "./database-findings.ts";
 import { backupFindings } from "./backup-findings.ts";
 
 export function findingsOf(
@@ -68,6 +69,7 @@ export function findingsOf(
     ...valueSizeFindings(checked),
     ...fenceFindings(checked),
     ...refusedKindFindings(checked),
+    ...crossSlotFindings(checked),
     ...strongFindings(checked),
     ...collectionFindings(checked),
     ...backupFindings(checked, unchecked.length === 0, nowMs),

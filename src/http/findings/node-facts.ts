@@ -60,6 +60,10 @@ export const NODE_FACTS = z.object({
     .array(z.string())
     .optional()
     .describe("the Redis databases of this node that have no chosen kind"),
+  crossSlots: z
+    .array(z.object({ bucket: z.string(), commands: z.string() }))
+    .optional()
+    .describe("the Redis commands that got CROSSSLOT in the last hour, the latest first"),
   nearlyFullCollections: z
     .array(z.object({ bucket: z.string(), share: z.number(), isMemos: z.boolean().optional() }))
     .optional()
@@ -185,9 +189,11 @@ export function ownFacts(services: HttpServices): NodeFacts {
   const refusedKinds = [...(services.kv.buckets.refusedKinds?.() ?? [])];
   const groupableBuckets = services.admission.heavy.times.groupable();
   const unchosenDatabases = [...(services.kv.automaticKind?.unchosenDatabases() ?? [])];
+  const crossSlots = services.commands.crossSlots.recent(services.clock.monoMs());
   return {
     ...selfOf(services).facts(),
     ...(unchosenDatabases.length > 0 && { unchosenDatabases }),
+    ...(crossSlots.length > 0 && { crossSlots }),
     ...(refusedKinds.length > 0 && { refusedKinds }),
     ...(groupableBuckets.length > 0 && { groupableBuckets }),
     ...services.others?.knockFacts?.(),

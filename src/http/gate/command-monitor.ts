@@ -7,8 +7,9 @@ import { type Counter, Metrics } from "../../base/telemetry/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { KeyOperation, ObservedCommand } from "../../redis/connection/client-gate.ts";
-import { CommandError } from "../../redis/reply.ts";
+import { CommandError, CrossSlot } from "../../redis/reply.ts";
 import type { Audit, Requester } from "./audit.ts";
+import { CrossSlotRefusals } from "./cross-slot-refusals.ts";
 import { type HttpCounters, outcomeOf } from "../request/http-counters.ts";
 import { causeFields, restCodeOf } from "../text/problem.ts";
 import type { CommandAudit } from "../tokens/command-caller.ts";
@@ -26,6 +27,7 @@ const COMMAND_NAME = /^[A-Z][A-Z_.]{0,23}$/;
 export class CommandMonitor {
   /** Connections to the port. */
   clientCount = 0;
+  readonly crossSlots = new CrossSlotRefusals();
   readonly #counters: HttpCounters;
   readonly #audit: Audit;
   readonly #clock: Clock;
@@ -65,6 +67,7 @@ export class CommandMonitor {
     const error = thrown instanceof CommandError ? (thrown.cause ?? thrown) : thrown;
     // A client that is not logged in may send its password in the place of a name.
     const command = COMMAND_NAME.test(name) ? name : "other";
+    if (error instanceof CrossSlot) this.crossSlots.note(error, this.#clock.monoMs());
     if (error instanceof CommandError) {
       const reason = OWN_REFUSAL.exec(error.message)?.[0];
       if (reason !== undefined) this.#logFirst(reason.split(/[:\d]/)[0]!, command, reason);

@@ -10,8 +10,7 @@ import { type CommandQueue, mistakeIn } from "../../redis/connection/command-que
 import { GatheredReplies } from "../../redis/connection/gathered-replies.ts";
 import { queuedBytesOf, sizeRefusal } from "../../redis/connection/open-transaction.ts";
 import { type Outcome, Transaction } from "../../redis/connection/transaction.ts";
-import { CrossSlot } from "../../redis/cross-slot.ts";
-import { CommandError, type Reply, ReplyRoom, textBytesOf } from "../../redis/reply.ts";
+import { CommandError, CrossSlot, type Reply, ReplyRoom, textBytesOf } from "../../redis/reply.ts";
 import { asOperations } from "../exchange/admitted-request.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { type Settled, answerOf, mayWrite, replyLost, settled } from "./redis-answer.ts";
@@ -116,6 +115,7 @@ export async function runTransaction(
     );
   } catch (thrown) {
     if (!(thrown instanceof CrossSlot)) throw thrown;
+    exchange.services.commands.noteError(exchange, "EXEC", thrown);
     return answerOf(exchange, { status: 400, error: thrown.message });
   } finally {
     gathered.release();

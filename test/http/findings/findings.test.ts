@@ -67,6 +67,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["open-files-limit-low", { openFiles: { count: 9, limit: 1024 } }],
   ["kind-change-in-doubt", { bucketsInDoubt: 1 }],
   ["kind-change-refused", { refusedKinds: ["locks"] }],
+  ["redis-multi-key-refused", { crossSlots: [{ bucket: "app", commands: "MULTI HSET SADD" }] }],
   ["strong-votes-blocked", { recallWaitsFor: ["n9"] }],
   ["removal-pending", { removal: { nodes: ["b"], leftMs: HOUR, obstacle: "" } }],
   ["join-waits", { waitingJoins: [{ name: "b", reason: "Cannot move data", remedy: "wait" }] }],
