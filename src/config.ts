@@ -191,9 +191,9 @@ export const SETTINGS = {
     "The maximum length of a key that a Redis command or an import writes. If only key-bytes-max is set, that " +
     "limit applies to them too."),
   redisMultiKey: setting("requests", choice("refuse", "split"), "refuse",
-    "The handling of SMOVE, LMOVE and RPOPLPUSH between two keys, and of Redis transactions that write several " +
-    "keys, which are not atomic. refuse replies CROSSSLOT, except to a batch of unconditional writes. split " +
-    "changes each key separately, as a cache always does. Set it alike on all nodes."),
+    "The handling of SMOVE, LMOVE and RPOPLPUSH between two keys, of RENAME on a list, and of Redis transactions " +
+    "that write several keys, which are not atomic. refuse replies CROSSSLOT, except to a batch of unconditional " +
+    "writes. split changes each key separately, as a cache always does. Set it alike on all nodes."),
   redisWorkMax: setting("requests", count(2_500_000, 1_000_000_000_000), 100_000_000,
     "The units of work that one Redis command or script may take, at about 20 ns each. The node serves no other " +
     "request meanwhile. A bucket that allows values above 1 MiB gets more in proportion. Set it alike on all nodes."),

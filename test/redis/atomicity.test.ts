@@ -2,7 +2,7 @@
  * Each claim of docs/from-redis.md about atomicity, with concurrent clients on three nodes, in each kind of bucket.
  * The nodes split the writes of several keys; `cross-slot.test.ts` has their refusal.
  */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Parsed, SimRedis } from "../support/sim-redis.ts";
 
@@ -167,6 +167,32 @@ for (const [kind, properties] of Object.entries(KINDS))
       expect(pushedAndDrained("log", renamer(b, "batch-b"), renamer(c, "batch-c"))).toEqual(
         times(60),
       );
+    });
+
+    /** Before the nth write of the node of `a`, another client runs `changes[n]`. */
+    function beforeWrites(changes: Record<number, string[]>) {
+      const { keys } = cluster.node(0).redis.world.store;
+      const write = keys.write.bind(keys);
+      let count = 0;
+      return spyOn(keys, "write").mockImplementation(async (...given) => {
+        await b.send(...(changes[++count] ?? ["PING"]));
+        return write(...given);
+      });
+    }
+
+    // The writes are the copy, the delete of an unchanged source, the take, and the second copy.
+    test.each([
+      [{ 2: ["SREM to x"] }, 1, [], ["y"]],
+      [{ 2: ["SADD from z"] }, 1, [], ["x", "y", "z"]],
+      [{ 2: ["SADD from z", "SREM to x"] }, "INDETERMINATE", ["x", "y", "z"], ["y"]],
+      [{ 2: ["SADD from z"], 4: ["SREM to x"] }, "INDETERMINATE", ["x", "y", "z"], ["y"]],
+      [{ 2: ["SADD from z"], 4: ["SREM to x", "SADD from w"] }, "INDETERMINATE", ["w"], ["x", "y", "z"]],
+    ])("RENAMENX beside %j replies %j, and loses no member", (changes, reply, from, to) => {
+      a.ask("DEL from to", "SADD from x y");
+      using _write = beforeWrites(changes);
+      const [renamed] = a.ask("RENAMENX from to");
+      expect(renamed instanceof Error ? renamed.message.split(" ")[0] : renamed).toBe(reply);
+      expect(b.ask("SMEMBERS from", "SMEMBERS to", "DEL from to").slice(0, 2)).toEqual([from, to]);
     });
 
     test("of three that rename one key, two get no such key and their targets are unchanged", () => {

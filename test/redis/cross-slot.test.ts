@@ -30,6 +30,7 @@ const crossSlot = expect.objectContaining({
 });
 
 const MOVES = ["SMOVE s t m", "SMOVE none t m", "LMOVE l t LEFT RIGHT", "rpoplpush l t"];
+const LIST_RENAMES = ["RENAME l t", "RENAMENX l t"];
 const NOT_ATOMIC: readonly (readonly Command[])[] = [
   ["DECRBY a 1", "INCRBY b 1"],
   ["HSET record name Ann", "RPUSH l record"],
@@ -115,7 +116,7 @@ describe.each([
     a.ask(...FILLING);
     const before = state();
     using write = spyOn(cluster.node(0).redis.world.store.keys, "write");
-    for (const move of MOVES) expect(run(way, move), move).toEqual(crossSlot);
+    for (const move of [...MOVES, ...LIST_RENAMES]) expect(run(way, move), move).toEqual(crossSlot);
     for (const commands of NOT_ATOMIC)
       expect(exec(way, commands), String(commands)).toEqual(crossSlot);
     expect(write).not.toHaveBeenCalled();
