@@ -3,11 +3,13 @@
  * (`cross-slot.ts`), or split: it takes from the source, and then adds to the target.
  *
  * Invariant: only the client that has taken a member adds it, so concurrent moves neither lose nor copy one. If the
- * target fails, the member goes back. A crash in between loses it.
+ * target fails, the member goes back, and a source that it has emptied gets its expiry again. A
+ * crash in between loses it.
  */
+import { ANY_VERSION, wordsOfStep } from "./atomic-step.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import { expectSplit } from "./cross-slot.ts";
-import { CommandError, type Reply } from "./reply.ts";
+import { CommandError, Failure, type Reply } from "./reply.ts";
 import { SYNTAX_ERROR, Words } from "./words.ts";
 
 /** The commands for one end of a list. */
@@ -28,6 +30,12 @@ const ENDS: ReadonlyMap<string, End> = new Map(Object.entries({ LEFT, RIGHT }));
 const ROTATE = `local item = redis.pcall('LINDEX', KEYS[1], ARGV[1])
 if type(item) == 'string' then redis.call(ARGV[2], KEYS[1], item) redis.call(ARGV[3], KEYS[1]) end
 return item`;
+
+/** The arguments are the command, the member, and the source's former `PEXPIRETIME`. */
+const PUT_BACK = `local isGone = redis.call('EXISTS', KEYS[1]) == 0
+redis.call(ARGV[1], KEYS[1], ARGV[2])
+if not isGone then return end
+if ARGV[3] == '-1' then redis.call('PERSIST', KEYS[1]) else redis.call('PEXPIREAT', KEYS[1], ARGV[3]) end`;
 
 /** A move within one key as a command on that key. Returns other commands as they are. */
 export function withinOneKey(given: readonly string[]): readonly string[] {
@@ -52,8 +60,9 @@ export async function moveMember(bucket: BucketCommands, words: Words): Promise<
   if ((await bucket.run(["SCARD", source])) === 0) return 0;
   // Refuses a target of another type, also where there is nothing to move.
   await bucket.run(["SCARD", target]);
-  if ((await bucket.run(["SREM", source, member])) === 0) return 0;
-  await addOrPutBack(bucket, ["SADD", target, member], ["SADD", source, member]);
+  const [expiry, count] = await take(bucket, source, ["SREM", source, member]);
+  if (count === 0) return 0;
+  await addOrPutBack(bucket, ["SADD", target, member], [source, "SADD", member, expiry]);
   return 1;
 }
 
@@ -81,9 +90,9 @@ async function moveBetweenLists(
   if ((await bucket.run(["LLEN", source])) === 0) return null;
   // Refuses a target of another kind before anything is taken.
   await bucket.run(["LLEN", target]);
-  const item = await bucket.run([from.pop, source]);
+  const [expiry, item] = await take(bucket, source, [from.pop, source]);
   if (typeof item !== "string") return item;
-  await addOrPutBack(bucket, [to.push, target, item], [from.push, source, item]);
+  await addOrPutBack(bucket, [to.push, target, item], [source, from.push, item, expiry]);
   return item;
 }
 
@@ -92,15 +101,29 @@ function expectMovable(bucket: BucketCommands, name: string, source: string, tar
   expectSplit(bucket, name, "between two keys");
 }
 
+/** Reads the expiry in the same step, because the command may empty its key. */
+async function take(
+  bucket: BucketCommands,
+  key: string,
+  words: readonly string[],
+): Promise<readonly [expiry: string, reply: Reply]> {
+  const step = wordsOfStep({ version: ANY_VERSION, commands: [["PEXPIRETIME", key], words] });
+  // A step without a version replies with a list.
+  const [expiry, reply] = (await bucket.mint(step, [key])) as readonly [number, Reply];
+  if (reply instanceof Failure) throw new CommandError(reply.text);
+  return [String(expiry), reply];
+}
+
+/** @param putBack the key and the arguments of `PUT_BACK` */
 async function addOrPutBack(
   bucket: BucketCommands,
   add: readonly string[],
-  putBack: readonly string[],
+  putBack: readonly [key: string, ...string[]],
 ): Promise<void> {
   try {
     await bucket.run(add);
   } catch (thrown) {
-    await bucket.withoutQuota().run(putBack);
+    await bucket.withoutQuota().mint(["EVAL", PUT_BACK, "1", ...putBack], [putBack[0]]);
     throw thrown;
   }
 }

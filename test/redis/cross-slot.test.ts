@@ -220,20 +220,26 @@ describe.each([
     expect(a.ask("SMEMBERS here", "SMEMBERS there").flat().toSorted()).toEqual(members);
   });
 
-  test("a member or an item that its target cannot take goes back", () => {
+  test.each([
+    ["EXPIREAT", " 4000000000", 4e9],
+    ["PERSIST", "", -1],
+  ])("what its target cannot take goes back, and keeps its %s", (name, time, expiry) => {
     const [one, other] = ["x", "y"].map((letter) => letter.repeat(600_000)) as [string, string];
+    cluster.request(0, "/v1/buckets/app", { method: "PATCH", body: '{"ttl":3600}' });
     a.ask(
       "FLUSHDB",
       ["SADD", "s", one],
       ["SADD", "t", other],
       ["RPUSH", "l", one],
       ["RPUSH", "u", other],
+      ...["s", "l"].map((key) => `${name} ${key}${time}`),
     );
     expect(a.ask(["SMOVE", "s", "t", one], "RPOPLPUSH l u")).toEqual([
       expect.any(Error),
       expect.any(Error),
     ]);
     expect(b.ask("SCARD s", "SCARD t", "LLEN l", "LLEN u")).toEqual([1, 1, 1, 1]);
+    expect(b.ask("EXPIRETIME s", "EXPIRETIME l")).toEqual([expiry, expiry]);
   });
 });
 
