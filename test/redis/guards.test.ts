@@ -7,6 +7,7 @@ import { TokenTable } from "../../src/http/tokens/token-table.ts";
 import type { LogFields } from "../../src/ports/logger.ts";
 import { SimCluster, type SimClusterOptions } from "../../src/simulator/cluster.ts";
 import { bearer, entry, tokenOf } from "../attacks/closed-node.ts";
+import { encoded } from "../support/resp-text.ts";
 import { type Parsed, SimRedis } from "../support/sim-redis.ts";
 
 const MIB = 1024 * 1024;
@@ -30,6 +31,7 @@ const TOKENS = [
 function site(flags: SimClusterOptions["flags"] = {}, nodes = 1) {
   const audited: LogFields[] = [];
   const logged: LogFields[] = [];
+  const stalls: LogFields[] = [];
   const memory = {
     isOver: false,
     freeBytes: Infinity,
@@ -41,6 +43,7 @@ function site(flags: SimClusterOptions["flags"] = {}, nodes = 1) {
     accesses.push(access);
     spyOn(logger, "warn").mockImplementation((event, fields) => {
       if (event === "command_refused") logged.push(fields!);
+      if (event === "redis_pipeline_stalled") stalls.push(fields!);
     });
     return { access, memory, auditSink: (_, fields) => void audited.push(fields) };
   };
@@ -68,7 +71,7 @@ function site(flags: SimClusterOptions["flags"] = {}, nodes = 1) {
     );
   };
   const revokeAll = () => accesses[0]!.replace(new TokenTable([]));
-  return { cluster, audited, logged, memory, clientOf, http, metric, revokeAll };
+  return { cluster, audited, logged, stalls, memory, clientOf, http, metric, revokeAll };
 }
 
 test("INFO has the keys of the databases that the token may read, and CONFIG GET their number", () => {
@@ -327,6 +330,29 @@ describe("memory", () => {
       { error: expect.any(String) },
     ]);
   });
+});
+
+test.each([
+  [Infinity, 64, "backlog"],
+  [8 * MIB, 4, "memory-limit"],
+])("with %d bytes free, %d MiB of a pipeline are read before its replies", (free, mib, limit) => {
+  const { cluster, clientOf, memory, stalls } = site();
+  const client = clientOf("app");
+  let isPaused = false;
+  Object.assign(client.outlet, { pause: () => (isPaused = true), resume: () => (isPaused = false) });
+  [client.outlet.isFull, memory.freeBytes] = [true, free];
+  const chunk = utf8(encoded(["EXISTS", "a", "k".repeat(MIB / 4)]) + encoded("INCR n"));
+  let count = 0;
+  for (; !isPaused && count < 300; count++) {
+    client.connection.receive(chunk.slice());
+    cluster.world.run(1);
+  }
+  expect([count, stalls]).toEqual([4 * mib, [expect.objectContaining({ limit })]]);
+  [client.outlet.isFull, memory.freeBytes] = [false, Infinity];
+  client.connection.drained();
+  expect(client.ask("PING")).toHaveLength(1);
+  cluster.world.run(5000);
+  expect([client.messages.slice(-2), isPaused]).toEqual([[count, "PONG"], false]);
 });
 
 describe("databases", () => {

@@ -72,7 +72,7 @@ import * as manyKeys from "../../../src/redis/many-keys.ts";
 import * as gathered from "../../../src/redis/connection/gathered-replies.ts";
 import * as transaction from "../../../src/redis/connection/open-transaction.ts";
 import { REPLY_BYTES_MAX } from "../../../src/redis/reply.ts";
-import { WORDS_MAX } from "../../../src/redis/connection/resp-connection.ts";
+import { BACKLOG_BYTES_MAX, WORDS_MAX } from "../../../src/redis/connection/resp-connection.ts";
 import { AHEAD_BYTES_MAX, AHEAD_MS_MAX } from "../../../src/redis/names-ahead.ts";
 import { CURSORS_MAX, PAGE_KEYS } from "../../../src/redis/scan-cursors.ts";
 import { SCRIPTS_MAX } from "../../../src/redis/scripts.ts";
@@ -187,6 +187,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["Lua script", `${size(SCRIPT_LENGTH_MAX)} of source and ${lua.DEPTH_MAX} nested calls`, REDIS_ERROR],
     ["scripts that a node caches", `${count(SCRIPTS_MAX)}, within [a share of \`memory-limit\`](caches.md#memory)`, "the oldest is evicted"],
     ["transaction", `${count(transaction.QUEUED_MAX)} commands and ${size(transaction.QUEUED_BYTES_MAX)}`, "`EXEC` discards it"],
+    ["commands that wait while their client reads no replies", `${size(BACKLOG_BYTES_MAX)}, which count twice against \`memory-limit\``, "the node stops reading, and logs `redis_pipeline_stalled`"],
     ["pipeline or transaction over HTTP", `a body of ${size(http.batchBytesMax)}, or of the bucket's \`value-bytes-max\` if that is more`, TOO_LARGE],
     ["transactions and HTTP pipelines that gather large replies at once", `one above ${size(gathered.SMALL_BYTES_MAX)}`, "the others wait"],
     ["keys in `WATCH`", String(transaction.WATCHED_MAX), REDIS_ERROR],

@@ -130,6 +130,10 @@ export class CommandGate implements ClientGate, Requester {
     this.#guards.room.noteGarbage(bytes);
   }
 
+  noteStall(bytes: number, limit: string): void {
+    this.#guards.commands.noteStall(this, bytes, limit);
+  }
+
   observe(name: string, operation: KeyOperation | undefined): ObservedCommand {
     return this.#guards.commands.begin(this, name, operation);
   }

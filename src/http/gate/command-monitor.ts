@@ -22,6 +22,7 @@ const KINDS_MAX = 256;
  */
 const OWN_REFUSAL =
   /^[A-Z]+ (?:Cannot [^"'\n]{1,200}|unknown command|DB index is out of range|Protocol error)/;
+const STALL_WARNING_INTERVAL_MS = 60_000;
 const COMMAND_NAME = /^[A-Z][A-Z_.]{0,23}$/;
 
 export class CommandMonitor {
@@ -34,6 +35,7 @@ export class CommandMonitor {
   readonly #logger: Logger;
   readonly #commands: Readonly<Record<ReturnType<typeof outcomeOf>, Counter>>;
   readonly #loggedKinds = new Set<string>();
+  #nextStallWarningMs = 0;
 
   constructor(
     counters: HttpCounters,
@@ -81,6 +83,14 @@ export class CommandMonitor {
       this.#logger.error("command_failed", { requestId: requester.id, ...causeFields(error) });
     else this.#logFirst(code, command, `${code}: ${title}`);
     return status;
+  }
+
+  noteStall({ clientAddress }: Requester, waitingBytes: number, limit: string): void {
+    const nowMs = this.#clock.monoMs();
+    if (nowMs < this.#nextStallWarningMs) return;
+    this.#nextStallWarningMs = nowMs + STALL_WARNING_INTERVAL_MS;
+    const remedy = "the client reads no replies, and may time out and resend; send shorter pipelines";
+    this.#logger.warn("redis_pipeline_stalled", { clientAddress, waitingBytes, limit, remedy });
   }
 
   noteEnd(operation: KeyOperation | undefined, status: number, startMs: number): void {

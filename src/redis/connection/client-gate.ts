@@ -46,6 +46,8 @@ export interface ClientGate {
   hold(bytes: number): void;
   /** Bytes from the socket. Those of refused commands are garbage, which the memory guard has to count. */
   received(bytes: number): void;
+  /** The socket is no longer read, because its client reads no replies, and `bytes` of its commands wait. */
+  noteStall(bytes: number, limit: "backlog" | "memory-limit"): void;
   /** @param operation left out for a command that is no operation on keys */
   observe(name: string, operation: KeyOperation | undefined): ObservedCommand;
   close(): void;

@@ -105,6 +105,13 @@ const ARGUMENT_COUNTS = new Map<string, readonly [number, number]>([
   ["SELECT", [1, 1]],
   ["AUTH", [1, 2]],
 ]);
+/**
+ * The commands that are read while their client reads no replies. Many clients send a whole pipeline first, so both
+ * sides would wait, until the client gives up and sends it all again.
+ */
+export const BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
+/** The memory guard counts a command five times, but one of the backlog is copied at most once. */
+const BACKLOG_SHARE = 2 / 5;
 const HELD_BACK_BYTES_MAX = 256 * 1024;
 
 export class RespConnection implements SocketClient {
@@ -160,6 +167,8 @@ export class RespConnection implements SocketClient {
   /** The slots that `#answers` occupy. */
   #places = 0;
   #commandBytes = 0;
+  /** The part of the reader's bytes that the memory guard has granted as a backlog. */
+  #backlogBytes = 0;
   #placesMax = (READING_PLACES * PENDING_BYTES) / ANSWER_BYTES;
   #isEnding = false;
   #hasInputEnded = false;
@@ -247,6 +256,7 @@ export class RespConnection implements SocketClient {
     const isMore = this.#takeCommands(admitted);
     let hasSent = false;
     while (this.#flush()) hasSent = true;
+    this.#backlogBytes = isMore ? Math.min(this.#backlogBytes, this.#reader.memoryBytes) : 0;
     this.#holdUnanswered(isMore ? 0 : this.#reader.heldBytes);
     // Others have a turn before the next ones.
     if (isMore && hasSent) this.#advanceSoon();
@@ -255,7 +265,8 @@ export class RespConnection implements SocketClient {
     const isWaiting = this.#isWaiting || this.#heldBack !== undefined;
     const wantsInput = !isMore || (isWaiting && this.#reader.heldBytes <= PIECE_BYTES);
     if (isOver && this.#answers.length === 0) this.#outlet.end();
-    else if (this.#places >= this.#placesMax || this.#outlet.isFull) this.#setPaused(true);
+    else if (this.#outlet.isFull) this.#setPaused(!this.#growBacklog());
+    else if (this.#places >= this.#placesMax) this.#setPaused(true);
     else if (wantsInput && this.#places <= this.#placesMax / 2) this.#setPaused(false);
   }
 
@@ -266,13 +277,34 @@ export class RespConnection implements SocketClient {
     else this.#outlet.resume();
   }
 
+  /** Returns whether more commands may be read, although none can begin before the client reads its replies. */
+  #growBacklog(): boolean {
+    if (!this.#isAdmitted) return false;
+    const bytes = this.#reader.memoryBytes;
+    try {
+      this.#hold((bytes - this.#backlogBytes) * BACKLOG_SHARE);
+      this.#backlogBytes = bytes;
+      if (bytes < BACKLOG_BYTES_MAX) return true;
+    } catch (thrown) {
+      if (!(thrown instanceof HutchError)) throw thrown;
+    }
+    this.#gate.noteStall(bytes, bytes < BACKLOG_BYTES_MAX ? "memory-limit" : "backlog");
+    return false;
+  }
+
+  /** @throws HutchError `overloaded` */
+  #hold(furtherBytes: number): void {
+    const waitingBytes = this.#transaction.heldBytes + this.#backlogBytes * BACKLOG_SHARE;
+    this.#gate.hold(this.#commandBytes + waitingBytes + furtherBytes);
+  }
+
   /**
    * Tells the memory guard how much the connection holds. A long command without enough memory is
    * dropped while it arrives.
    */
   #holdUnanswered(arrivedBytes: number): void {
     try {
-      this.#gate.hold(this.#commandBytes + this.#transaction.heldBytes + arrivedBytes);
+      this.#hold(arrivedBytes);
     } catch (thrown) {
       if (!(thrown instanceof HutchError)) throw thrown;
       // A short command is refused once it is complete, when its name is known.
@@ -398,8 +430,7 @@ export class RespConnection implements SocketClient {
       if (counts !== undefined) expectWords(name, wordCount - 1, counts);
       if (OPEN_COMMANDS.has(name)) return;
       this.#gate.admit(name);
-      if (!UNMETERED.has(name))
-        this.#gate.hold(this.#commandBytes + this.#transaction.heldBytes + bytes);
+      if (!UNMETERED.has(name)) this.#hold(bytes);
     } catch (thrown) {
       if (name === "EXEC" || name === "DISCARD") this.#transaction.reset();
       else if (this.#transaction.isOpen || (name === "WATCH" && this.#isAdmitted))

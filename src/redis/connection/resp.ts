@@ -6,7 +6,7 @@
  *   GET k\r\n                          the same, typed by hand
  */
 import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
-import { concatBytes } from "../../base/bytes.ts";
+import { joinBytes } from "../../base/bytes.ts";
 import { byteText, writeByteText } from "../byte-text.ts";
 import { Failure, OK, Pairs, Rows, Score, Status, flatItems, scoreText } from "../reply.ts";
 import { Members, NO_LIST, Pushes, type RespReply } from "./resp-shapes.ts";
@@ -24,6 +24,9 @@ const DIGITS_MAX = 10;
 const NAME_LENGTH_MAX = 24;
 /** What a word takes of the heap beside its text. */
 export const WORD_BYTES = 32;
+const PIECE_OBJECT_BYTES = 128;
+/** Pieces are joined up to this size, or that of a word, so that a long backlog is copied only once. */
+const JOINED_BYTES = 256 * 1024;
 const NO_BYTES = new Uint8Array(0);
 const [ASTERISK, DOLLAR, RETURN, NEWLINE, ZERO] = [0x2a, 0x24, 0x0d, 0x0a, 0x30];
 
@@ -68,6 +71,11 @@ export class CommandReader {
     return wordsBytes + this.#held.length - this.#at + this.#piecesBytes;
   }
 
+  /** `heldBytes`, with the objects of the pieces, which may be tiny. */
+  get memoryBytes(): number {
+    return this.heldBytes + this.#pieces.length * PIECE_OBJECT_BYTES;
+  }
+
   /** Forgets the command that has partly arrived, if there is one. `next` gives no words for it, at its end. */
   drop(): void {
     if (this.#wordsLeft === 0) return;
@@ -76,7 +84,14 @@ export class CommandReader {
 
   /** The next command; `undefined` where its end has not come yet. @throws ProtocolError */
   next(): readonly string[] | undefined {
-    this.#join();
+    if (this.#at === this.#held.length) this.#join();
+    for (;;) {
+      const words = this.#parse();
+      if (words !== undefined || !this.#join()) return words;
+    }
+  }
+
+  #parse(): readonly string[] | undefined {
     for (;;) {
       if (this.#isDropping) return this.#skip() ? [] : this.#forgetRead();
       if (this.#wordsLeft > 0) {
@@ -122,14 +137,18 @@ export class CommandReader {
     return undefined;
   }
 
-  #join(): void {
+  /** Returns whether there is more to parse. */
+  #join(): boolean {
     const leftBytes = this.#held.length - this.#at;
-    if (this.#pieces.length === 0 || leftBytes + this.#piecesBytes < this.#wantedBytes) return;
-    const isAlone = leftBytes === 0 && this.#pieces.length === 1;
-    this.#held = isAlone
-      ? this.#pieces[0]!
-      : concatBytes(this.#held.subarray(this.#at), ...this.#pieces);
-    [this.#at, this.#pieces, this.#piecesBytes, this.#wantedBytes] = [0, [], 0, 1];
+    if (this.#pieces.length === 0 || leftBytes + this.#piecesBytes < this.#wantedBytes) return false;
+    const bytesMin = Math.max(this.#wantedBytes - leftBytes, JOINED_BYTES);
+    let [count, bytes] = [0, 0];
+    while (count < this.#pieces.length && bytes < bytesMin) bytes += this.#pieces[count++]!.length;
+    const pieces = this.#pieces.splice(0, count);
+    const isAlone = leftBytes === 0 && count === 1;
+    this.#held = isAlone ? pieces[0]! : joinBytes([this.#held.subarray(this.#at), ...pieces]);
+    [this.#at, this.#piecesBytes, this.#wantedBytes] = [0, this.#piecesBytes - bytes, 1];
+    return true;
   }
 
   #word(): string | undefined {
