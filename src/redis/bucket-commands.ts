@@ -153,6 +153,9 @@ export class BucketCommands {
   #reads: PacedReads;
   #commands: PacedCommands;
   #isQuotaWaived = false;
+  #forReply: BucketCommands | undefined;
+  /** Set in `forReply`. */
+  #recipient: LeavingClient | undefined;
   #made: ReadRequest | undefined;
 
   /** @param channels where they are not those of the bucket itself */
@@ -185,11 +188,23 @@ export class BucketCommands {
 
   /** For the steps that complete or undo a move between keys, whose refusal would lose data. */
   withoutQuota(): BucketCommands {
-    const waived = new BucketCommands(this.world, this.bucket, this.caller, this.channels);
-    waived.#reads = this.#reads;
-    waived.#commands = this.#commands;
+    const waived = this.#withSamePace();
     waived.#isQuotaWaived = true;
     return waived;
+  }
+
+  /** For reads that serve only this client's reply. They fail, also after a wait, once it is gone. */
+  get forReply(): BucketCommands {
+    this.#forReply ??= this.#withSamePace();
+    this.#forReply.#recipient = this.client;
+    return this.#forReply;
+  }
+
+  #withSamePace(): BucketCommands {
+    const other = new BucketCommands(this.world, this.bucket, this.caller, this.channels);
+    other.#reads = this.#reads;
+    other.#commands = this.#commands;
+    return other;
   }
 
   /** Returns synchronously if this node has the result. */
@@ -547,6 +562,8 @@ export class BucketCommands {
     ) => Taken | Promise<Taken>,
     isValueUnused = false,
   ): Taken | Promise<Taken> {
+    if (this.#recipient?.isGone === true)
+      throw new CommandError("ERR The read has not run: its client has left");
     const key = this.#keyOf(name, KEY_BYTES_MAX);
     this.caller.requirePrefix(key, false);
     const { store } = this.world;

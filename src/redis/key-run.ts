@@ -83,7 +83,7 @@ export class KeyRun {
     try {
       if (parsed === undefined) answer.resolve(await bucket.mint(given, this.keys));
       else if (parsed.command.isWrite) answer.resolve(await bucket.write(parsed, given));
-      else answer.resolve(await bucket.read(parsed));
+      else answer.resolve(await bucket.forReply.read(parsed));
     } catch (thrown) {
       answer.reject(thrown);
     }
@@ -125,7 +125,9 @@ export class KeyRun {
 
   async #read(steps: readonly Step[]): Promise<number> {
     const commands = steps.map(({ given }) => given);
-    return steps[0]!.bucket.inRoom([this.#key], (room) =>
+    const { bucket } = steps[0]!;
+    const isOfOneClient = steps.every((step) => step.bucket === bucket);
+    return (isOfOneClient ? bucket.forReply : bucket).inRoom([this.#key], (room) =>
       settleFirst(steps, repliesOfTurn(commands, room)),
     );
   }

@@ -109,6 +109,10 @@ export class Exchange extends RequestContext implements WaitObserver {
     return !this.head.hasOnlyCommonOptions || this.hasQuery;
   }
 
+  get isGone(): boolean {
+    return this.signal.aborted;
+  }
+
   /** Call it before each further write of a long request, because a client that has left may have written again. */
   requireCaller(): void {
     if (this.signal.aborted) throw new ClientAborted("the client has left");

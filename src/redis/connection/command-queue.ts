@@ -8,7 +8,7 @@ import { attempt } from "../../base/errors.ts";
 import { expectWritable } from "../../quorum/read-only.ts";
 import { ANY_VERSION, wordsOfStep } from "../atomic-step.ts";
 import type { BucketCommands } from "../bucket-commands.ts";
-import { type Parsed, keysOf, knownCommand, parseCommand } from "../commands/command-table.ts";
+import { type Parsed, isReading, keysOf, knownCommand, parseCommand } from "../commands/command-table.ts";
 import { KeyRun } from "../key-run.ts";
 import { maySplit } from "../cross-slot.ts";
 import { keysOfMany, manyKeysCommand, mayWriteMany, writtenOfMany } from "../many-keys.ts";
@@ -176,7 +176,7 @@ export class CommandQueue {
     if (words[0] === "EVAL" && keys !== undefined && keys.length > 1)
       return this.#onKeys(keys, words);
     if (parsed?.command.isWrite === false && keys !== undefined && this.#isIdle) {
-      const reply = this.#bucket.read(parsed);
+      const reply = this.#bucket.forReply.read(parsed);
       if (!(reply instanceof Promise)) return reply;
       return this.#after(keys, () => reply);
     }
@@ -213,7 +213,7 @@ export class CommandQueue {
     const before = this.#lanes.size === 0 ? undefined : this.#lanes.get(key);
     const isIdle = before === undefined && this.#barrier === undefined;
     if (isIdle && parsed?.command.isWrite === false) {
-      const reply = this.#bucket.read(parsed);
+      const reply = this.#bucket.forReply.read(parsed);
       if (reply instanceof Promise) this.#enter(key, { ended: ended(reply) });
       return reply;
     }
@@ -265,7 +265,8 @@ export class CommandQueue {
   }
 
   async #now(given: readonly string[]): Promise<Reply> {
-    return manyKeysCommand(given)?.(this.#bucket) ?? this.#bucket.run(given);
+    const bucket = isReading(given[0]!.toUpperCase()) ? this.#bucket.forReply : this.#bucket;
+    return manyKeysCommand(given)?.(bucket) ?? bucket.run(given);
   }
 
   #enter(key: string, lane: Lane): void {

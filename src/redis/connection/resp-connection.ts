@@ -5,7 +5,7 @@
  *
  * Invariant: no command waits for admission after its client has closed the connection. It would run late, and could
  * undo a write that was acknowledged meanwhile. It is not dropped either, because some clients send and close. Only a
- * flush stops (`many-keys.ts`).
+ * flush stops (`many-keys.ts`), and reads are left out once their replies cannot be sent.
  */
 import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -14,6 +14,7 @@ import { type ClientGate, type ObservedCommand, UNMETERED, operationOf } from ".
 import { ClientIdentity } from "./client-identity.ts";
 import { commandNamed, expectWords } from "../commands/command-table.ts";
 import { type DatabaseNode, Databases } from "./databases.ts";
+import type { LeavingClient } from "../limits/paced-commands.ts";
 import { GatheredReplies } from "./gathered-replies.ts";
 import { isUnserved, nodeFailure } from "./node-failure.ts";
 import { CommandError, Failure, OK, Pairs, type Reply, Status } from "../reply.ts";
@@ -172,11 +173,11 @@ export class RespConnection implements SocketClient {
   #placesMax = (READING_PLACES * PENDING_BYTES) / ANSWER_BYTES;
   #isEnding = false;
   #hasInputEnded = false;
-  /** No further reply is sent. */
-  #isMute = false;
   /** Aborts with the end of the input. */
   readonly #waits = new AbortController();
   readonly #signal = this.#waits.signal;
+  /** Once it is gone, no further reply is sent. */
+  readonly #client: LeavingClient & { isGone: boolean };
   /** Why the reader drops the command that is arriving. */
   #dropReason: HutchError | undefined;
 
@@ -186,8 +187,8 @@ export class RespConnection implements SocketClient {
     this.#reader = new CommandReader(UNAUTHENTICATED_LIMITS);
     this.#setAdmitted(!node.wantsToken);
     this.#gate = node.gateOf(outlet.address ?? "");
-    const client = { signal: this.#signal, slots: this.#gate.slots };
-    this.#databases = new Databases(node, this.#gate, client);
+    this.#client = { signal: this.#signal, slots: this.#gate.slots, isGone: false };
+    this.#databases = new Databases(node, this.#gate, this.#client);
     this.#subscriber = new Subscriber(this.#databases.channels, {
       get isFull() {
         return outlet.isFull;
@@ -217,6 +218,7 @@ export class RespConnection implements SocketClient {
   }
 
   closed(): void {
+    this.#client.isGone = true;
     this.#subscriber.end();
     this.#gate.close();
     this.ended();
@@ -239,6 +241,10 @@ export class RespConnection implements SocketClient {
 
   drained(): void {
     this.#advance();
+  }
+
+  get #isFull(): boolean {
+    return this.#outlet.isFull && !this.#client.isGone;
   }
 
   /** Advances once for all input that arrives in the same turn of the loop. */
@@ -265,7 +271,7 @@ export class RespConnection implements SocketClient {
     const isWaiting = this.#isWaiting || this.#heldBack !== undefined;
     const wantsInput = !isMore || (isWaiting && this.#reader.heldBytes <= PIECE_BYTES);
     if (isOver && this.#answers.length === 0) this.#outlet.end();
-    else if (this.#outlet.isFull) this.#setPaused(!this.#growBacklog());
+    else if (this.#isFull) this.#setPaused(!this.#growBacklog());
     else if (this.#places >= this.#placesMax) this.#setPaused(true);
     else if (wantsInput && this.#places <= this.#placesMax / 2) this.#setPaused(false);
   }
@@ -324,7 +330,7 @@ export class RespConnection implements SocketClient {
     try {
       for (
         let count = 0;
-        !this.#isEnding && this.#places < this.#placesMax && !this.#outlet.isFull;
+        !this.#isEnding && this.#places < this.#placesMax && !this.#isFull;
         count++
       ) {
         const countMax = this.#justWritten.size > 0 ? TURN_COMMANDS_WITH_TTL : admitted;
@@ -373,6 +379,7 @@ export class RespConnection implements SocketClient {
     const bytes = textBytes + words.length * WORD_BYTES;
     const isQueued = this.#transaction.isOpen && name !== "EXEC";
     const operation = isQueued ? undefined : operationOf(name);
+    if (this.#client.isGone && !isQueued && onlyReplies(name)) return this.#leaveOut();
     // A long command does not wait, because the memory guard counts it only once it has begun.
     const mayWait =
       (operation !== undefined || LISTING_COMMANDS.has(name)) &&
@@ -414,6 +421,13 @@ export class RespConnection implements SocketClient {
     this.#commandBytes += commandBytes;
     if (!(reply instanceof Promise)) answer.reply = ended(observed, reply);
     else this.#settleLater(answer, reply, observed, listLength);
+    return true;
+  }
+
+  /** The command still takes a slot, so that a long backlog does not hold up other clients. */
+  #leaveOut(): true {
+    this.#answers.push({ reply: null, version: this.#version, places: 1, commandBytes: 0 });
+    this.#places++;
     return true;
   }
 
@@ -586,13 +600,13 @@ export class RespConnection implements SocketClient {
 
   /** Sends the completed replies in order, from the first unsent one. Returns whether it sent any. */
   #flush(): boolean {
-    if (this.#outlet.isFull) return false;
+    if (this.#isFull) return false;
     if (scratch.buffer.length > 4 * PIECE_BYTES) scratch = new ByteWriter(PIECE_BYTES);
     scratch.reset();
     let count = 0;
     for (const { reply, version, places, commandBytes, messageBytes, gathered } of this.#answers) {
       if (reply === undefined || scratch.length > PIECE_BYTES) break;
-      if (!this.#isMute && !this.#write(reply, version)) break;
+      if (!this.#client.isGone && !this.#write(reply, version)) break;
       this.#places -= places;
       this.#commandBytes -= commandBytes;
       if (messageBytes !== undefined) this.#subscriber.sent(messageBytes);
@@ -615,9 +629,13 @@ export class RespConnection implements SocketClient {
       return this.#replyWriter.write(scratch, reply, version, PIECE_BYTES);
     if (!this.#write(reply.items, version)) return false;
     scratch.length--;
-    this.#isMute = true;
+    this.#client.isGone = true;
     return true;
   }
+}
+
+function onlyReplies(name: string): boolean {
+  return LISTING_COMMANDS.has(name) || (operationOf(name) === "read" && name !== "WATCH");
 }
 
 /** Some refusals are replies, and were never thrown. */

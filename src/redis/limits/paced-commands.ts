@@ -13,6 +13,8 @@ export interface LeavingClient {
   /** Aborts when the client has left. The signal of an HTTP request is made on demand. */
   readonly signal: AbortSignal;
   readonly slots?: Slots;
+  /** It gets no replies any more. One that has left only for sending still does. */
+  readonly isGone?: boolean;
 }
 
 type Write = (isOnlyForSmall: boolean) => Promise<WriteResult>;
