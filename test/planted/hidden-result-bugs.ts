@@ -38,6 +38,12 @@ export const HIDDEN_RESULT_BUGS: readonly PlantedBug[] = [
     ["redis/atomic-step", "isDeleted && expiresAtMs !== 0", "false"],
   ),
   bugOfTest(
+    "rename-undoes-changes-of-target",
+    "A rename writes its target again although another client has changed it.",
+    ["redis/atomicity.test.ts", "and loses no member"],
+    ["redis/rename", "this.#copy(entry, copyVersion, true)", "this.#copy(entry, ANY_VERSION, true)"],
+  ),
+  bugOfTest(
     "waiting-rewrites-keep-slots",
     "Commands hold their slots while they wait for the budget of rewrites.",
     ["simulator/load/large-rewrites.test.ts", "waiting rewrites keep no other request out"],

@@ -1,4 +1,4 @@
-/** More idle Redis clients than the node has file descriptors. */
+/** More idle Redis clients than the node has file descriptors, and a client that sends all before it reads. */
 import { expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { type Socket, connect } from "node:net";
@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls, createSecureContext } from "node:tls";
 import { until } from "../../harness/until.ts";
-import { NodeProcess } from "../../harness/node-process.ts";
+import { NodeProcess, withNode } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
 
 const [PONG, FULL] = ["+PONG\r\n", "-ERR max number of clients reached\r\n"];
@@ -69,3 +69,15 @@ test.each([
     }
   },
 );
+
+test("a pipeline that no buffer of the system holds is read before its replies are", async () => {
+  const port = freePort();
+  const text = "x".repeat(30_000);
+  const echoes = `ECHO ${text}\r\n`.repeat(1500);
+  await withNode(async () => {
+    const socket = connect(port, "127.0.0.1").pause();
+    await new Promise((sent) => socket.end(`INCR n\r\n${echoes}INCR n\r\n`, () => sent(true)));
+    const replies = Buffer.concat(await socket.toArray()).toString();
+    expect(replies === `:1\r\n${`$30000\r\n${text}\r\n`.repeat(1500)}:2\r\n`).toBe(true);
+  }, ["--redis-port", `${port}`]);
+});
