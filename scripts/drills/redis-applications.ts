@@ -6,7 +6,8 @@
  * prints what it has checked, and fails where a check does. The table of docs/from-redis.md comes from these runs.
  *
  * The npm packages are installed here. The other programs need Python with redis-py and Django 4 or later (`PYTHON`
- * names the interpreter), and Debian's redis-tools, ruby-activesupport, ruby-redis, php-laravel-framework and php-redis.
+ * names the interpreter), and Debian's redis-tools, ruby-activesupport, ruby-redis, php-laravel-framework, php-redis,
+ * golang-go and golang-github-gomodule-redigo-dev.
  */
 import { join } from "node:path";
 import { type ClusterProcess, withCluster } from "../../test/harness/node-process.ts";
@@ -34,6 +35,8 @@ interface SetUp {
 const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   "redis-cli": ["bash", "redis-cli.sh"],
   clients: ["node", "clients.js"],
+  "node-redis-4": ["node", "node-redis-4.js"],
+  redigo: ["env", "GO111MODULE=off", "GOPATH=/usr/share/gocode", "go", "run", "redigo.go"],
   channels: ["node", "channels.js"],
   limiters: ["node", "limiters.js"],
   bullmq: ["node", "bullmq.js"],

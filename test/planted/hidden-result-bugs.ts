@@ -41,7 +41,11 @@ export const HIDDEN_RESULT_BUGS: readonly PlantedBug[] = [
     "rename-undoes-changes-of-target",
     "A rename writes its target again although another client has changed it.",
     ["redis/atomicity.test.ts", "and loses no member"],
-    ["redis/rename", "this.#copy(entry, copyVersion, true)", "this.#copy(entry, ANY_VERSION, true)"],
+    [
+      "redis/rename",
+      "this.#copy(entry, copyVersion, true)",
+      "this.#copy(entry, ANY_VERSION, true)",
+    ],
   ),
   bugOfTest(
     "waiting-rewrites-keep-slots",

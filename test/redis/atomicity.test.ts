@@ -186,7 +186,12 @@ for (const [kind, properties] of Object.entries(KINDS))
       [{ 2: ["SADD from z"] }, 1, [], ["x", "y", "z"]],
       [{ 2: ["SADD from z", "SREM to x"] }, "INDETERMINATE", ["x", "y", "z"], ["y"]],
       [{ 2: ["SADD from z"], 4: ["SREM to x"] }, "INDETERMINATE", ["x", "y", "z"], ["y"]],
-      [{ 2: ["SADD from z"], 4: ["SREM to x", "SADD from w"] }, "INDETERMINATE", ["w"], ["x", "y", "z"]],
+      [
+        { 2: ["SADD from z"], 4: ["SREM to x", "SADD from w"] },
+        "INDETERMINATE",
+        ["w"],
+        ["x", "y", "z"],
+      ],
     ])("RENAMENX beside %j replies %j, and loses no member", (changes, reply, from, to) => {
       a.ask("DEL from to", "SADD from x y");
       using _write = beforeWrites(changes);

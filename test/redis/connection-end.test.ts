@@ -80,29 +80,36 @@ test.each([
   ["closed", "a transaction", ["MULTI", ...GETS, "EXEC"]],
   ["aborted", "GETs", GETS],
   ["ended", "GETs", GETS],
-] as const)("%s with %s, a client's writes run, and reads only for their replies", (event, _, reads) => {
-  const cluster = new SimCluster("unread", { nodes: 3 }).form();
-  const [client, other] = [new SimRedis(cluster, 0), new SimRedis(cluster, 1)];
-  other.ask(...READ_KEYS.map((key) => ["SET", key, "x".repeat(70_000)]));
-  const { keys, listings } = cluster.node(0).redis.world.store;
-  const controller = new AbortController();
-  const read = keys.read.bind(keys);
-  const leave = () => (event === "aborted" ? controller.abort() : client.connection[event]());
-  const reading = spyOn(keys, "read").mockImplementation((...given) => {
-    cluster.machines[0]!.clock.after(0, leave);
-    return read(...given);
-  });
-  const listing = spyOn(listings, "list");
-  const commands = [...reads, "INCR n"];
-  const body = JSON.stringify(commands.map((command) => command.split(" ")));
-  const init = { method: "POST", body, signal: controller.signal };
-  void (event === "aborted" ? cluster.send(0, "/redis/app/pipeline", init) : client.send(...commands));
-  cluster.world.run(2000);
-  expect(other.ask("GET n")).toEqual(["1"]);
-  expect(client.raw.filter((reply) => reply.length > 70_000)).toHaveLength(event === "ended" ? 40 : 0);
-  expect(reading.mock.calls.length).toBeLessThanOrEqual(event === "ended" ? 40 : 4);
-  expect(listing.mock.calls.length).toBeLessThan(16);
-});
+] as const)(
+  "%s with %s, a client's writes run, and reads only for their replies",
+  (event, _, reads) => {
+    const cluster = new SimCluster("unread", { nodes: 3 }).form();
+    const [client, other] = [new SimRedis(cluster, 0), new SimRedis(cluster, 1)];
+    other.ask(...READ_KEYS.map((key) => ["SET", key, "x".repeat(70_000)]));
+    const { keys, listings } = cluster.node(0).redis.world.store;
+    const controller = new AbortController();
+    const read = keys.read.bind(keys);
+    const leave = () => (event === "aborted" ? controller.abort() : client.connection[event]());
+    const reading = spyOn(keys, "read").mockImplementation((...given) => {
+      cluster.machines[0]!.clock.after(0, leave);
+      return read(...given);
+    });
+    const listing = spyOn(listings, "list");
+    const commands = [...reads, "INCR n"];
+    const body = JSON.stringify(commands.map((command) => command.split(" ")));
+    const init = { method: "POST", body, signal: controller.signal };
+    void (event === "aborted"
+      ? cluster.send(0, "/redis/app/pipeline", init)
+      : client.send(...commands));
+    cluster.world.run(2000);
+    expect(other.ask("GET n")).toEqual(["1"]);
+    expect(client.raw.filter((reply) => reply.length > 70_000)).toHaveLength(
+      event === "ended" ? 40 : 0,
+    );
+    expect(reading.mock.calls.length).toBeLessThanOrEqual(event === "ended" ? 40 : 4);
+    expect(listing.mock.calls.length).toBeLessThan(16);
+  },
+);
 
 const codeIn = (reply: unknown) => (reply as Error).message.split(" ")[0];
 

@@ -168,14 +168,23 @@ test("the findings of any node name the refusals of the last hour, without their
   exec("the port", ["hset secret a 1", "SADD index secret"]);
   exec("HTTP", ["INCR secret", "DECR b"]);
   run("HTTP", "SMOVE secret t m");
-  run("the port", ["EVAL", "redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[2])", "2", "a", "b"]);
+  run("the port", [
+    "EVAL",
+    "redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[2])",
+    "2",
+    "a",
+    "b",
+  ]);
   const kinds = ["EVAL", "SMOVE", "MULTI INCR DECR", "MULTI HSET SADD"];
   const [{ nodes, message, remedy }] = found();
   expect([nodes, message.match(/`.*?` in bucket \w+/g)]).toEqual([
     [cluster.names[0]],
     kinds.map((kind) => `\`${kind}\` in bucket app`),
   ]);
-  expect([message.includes("secret"), remedy.includes("redis-multi-key=split")]).toEqual([false, true]);
+  expect([message.includes("secret"), remedy.includes("redis-multi-key=split")]).toEqual([
+    false,
+    true,
+  ]);
 });
 
 test("a node keeps few refusals, and forgets them after an hour", () => {

@@ -48,7 +48,7 @@ test("only a client that may be phpredis 5 gets a list, which lacks its end", ()
   const old = new SimRedis(cluster, 0);
   const replies = old.ask("INCR before", "MULTI", "INCR unavailable", "GET a", "EXEC", "PING");
   expect([replies[0], old.isEnded]).toEqual([1, true]);
-  expect(String(replies[4])).toMatch(/closed after \*2\r\n-UNAVAILABLE .*\r\n-UNAVAILABLE .*\r$/);
+  expect(String(replies[4])).toMatch(/closed after \*2\r\n-UNAVAILABLE .*\r\n-UNAVAILABLE .*$/);
   expect(lastOf("MULTI,SET a x,INCR a,EXEC")).toEqual(["OK", "ERR"]);
   expect(lastOf("HELLO 2,MULTI,INCR unavailable,EXEC")).toBe("UNAVAILABLE");
   expect(lastOf("multi,incr unavailable,exec")).toBe("UNAVAILABLE");
@@ -59,7 +59,12 @@ test("a write to a read-only bucket is refused in place of QUEUED, in the databa
   cluster.request(0, "/v1/buckets/app.db1", { method: "PUT", body: '{"readOnly":true}' });
   const client = new SimRedis(cluster, 0);
   const inMulti = (...commands) => shown(client.ask("MULTI", ...commands, "EXEC").slice(1));
-  expect(inMulti("SELECT 1", "GET a", "INCR a")).toEqual(["QUEUED", "QUEUED", "NOPERM", "EXECABORT"]);
+  expect(inMulti("SELECT 1", "GET a", "INCR a")).toEqual([
+    "QUEUED",
+    "QUEUED",
+    "NOPERM",
+    "EXECABORT",
+  ]);
   expect(inMulti("FLUSHALL")).toEqual(["NOPERM", "EXECABORT"]);
   expect(inMulti("INCR a", "SELECT 1", "GET a").at(-1)).toEqual([1, "OK", null]);
   expect(inMulti("DEL a b")).toEqual(["NOPERM", "EXECABORT"]);

@@ -124,7 +124,11 @@ describe("rights", () => {
     for (const id of ["metrics", "elsewhere"]) {
       expect(errorCount(clientOf(id).ask(...scripts))).toBe(scripts.length);
       for (const words of scripts) {
-        expect(clientOf(id).ask("MULTI", words, "EXEC")).toEqual(["OK", refusal("NOPERM"), refusal("EXECABORT")]);
+        expect(clientOf(id).ask("MULTI", words, "EXEC")).toEqual([
+          "OK",
+          refusal("NOPERM"),
+          refusal("EXECABORT"),
+        ]);
         expect(http(id, "/redis/app", words).status).toBe(403);
       }
     }
@@ -281,7 +285,7 @@ describe("memory", () => {
   test("near the limit, writes are refused and deletions are not", () => {
     memory.isOver = true;
     expect(client.ask("SET other 1", "DEL other")).toEqual([refusal("near its memory limit"), 0]);
-    const [, , refused] = clientOf("app").ask("MULTI", "SET other 1", "EXEC");
+    const [, , refused] = clientOf("app").ask("MULTI", "DEL other", "EXEC");
     expect(refused).toEqual(refusal("closed after *1\r\n-UNAVAILABLE"));
   });
 
@@ -339,7 +343,10 @@ test.each([
   const { cluster, clientOf, memory, stalls } = site();
   const client = clientOf("app");
   let isPaused = false;
-  Object.assign(client.outlet, { pause: () => (isPaused = true), resume: () => (isPaused = false) });
+  Object.assign(client.outlet, {
+    pause: () => (isPaused = true),
+    resume: () => (isPaused = false),
+  });
   [client.outlet.isFull, memory.freeBytes] = [true, free];
   const chunk = utf8(encoded(["EXISTS", "a", "k".repeat(MIB / 4)]) + encoded("INCR n"));
   let count = 0;
@@ -390,7 +397,7 @@ describe("databases", () => {
     const commands = ["SET a 2", "GET a", "FLUSHDB", "FLUSHALL", "KEYS *", "DEL a b"];
     expect(client.ask("SET a 1", "SELECT 1")).toEqual(["OK", refusal("out of range")]);
     expect(client.ask(...commands)).toEqual(commands.map(() => refusal("last SELECT")));
-    client.ask("MULTI", "SET a 3", "INCR a", "EXEC");
+    expect(client.ask("MULTI", "SET a 3", "INCR a", "EXEC")[1]).toEqual(refusal("last SELECT"));
     expect(client.ask("PING", "SELECT 0", "GET a")).toEqual(["PONG", "OK", "1"]);
   });
 });

@@ -235,7 +235,9 @@ test("an answer that would never end is refused", async () => {
   const script =
     "local a, t = redis.call('GET', KEYS[1]), {} for i = 1, 1000 do t[i] = a end return t";
   expect(await client.ask(`EVAL_RO "${script}" 1 a\r\n`)).toEndWith(tooMuch);
-  expect(await client.ask(`HELLO 2\r\nMULTI\r\n${"GET a\r\n".repeat(100)}EXEC\r\n`)).toEndWith(tooMuch);
+  expect(await client.ask(`HELLO 2\r\nMULTI\r\n${"GET a\r\n".repeat(100)}EXEC\r\n`)).toEndWith(
+    tooMuch,
+  );
 });
 
 test("a command that is not here is refused with the reason", async () => {

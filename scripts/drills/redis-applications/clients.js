@@ -39,7 +39,9 @@ await check("node-redis and ioredis: multi on two keys needs split", async () =>
   for (const client of [await createClient({ url: URLS[0] }).connect(), new Redis(URLS[1])]) {
     const isSplit = process.env.MULTI_KEY === "split";
     const transfer = client.multi().decr("payer").incr("payee").exec();
-    await (isSplit ? transfer : assert.rejects(transfer, /CROSSSLOT/));
+    // ioredis throws the reply to `EXEC`, with the refusals before it.
+    const isRefusal = (error) => (error.previousErrors?.[0] ?? error).message.includes("CROSSSLOT");
+    await (isSplit ? transfer : assert.rejects(transfer, isRefusal));
     assert.equal(await client.del(["payer", "payee"]), isSplit ? 2 : 0);
   }
 });

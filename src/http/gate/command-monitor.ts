@@ -89,7 +89,8 @@ export class CommandMonitor {
     const nowMs = this.#clock.monoMs();
     if (nowMs < this.#nextStallWarningMs) return;
     this.#nextStallWarningMs = nowMs + STALL_WARNING_INTERVAL_MS;
-    const remedy = "the client reads no replies, and may time out and resend; send shorter pipelines";
+    const remedy =
+      "the client reads no replies, and may time out and resend; send shorter pipelines";
     this.#logger.warn("redis_pipeline_stalled", { clientAddress, waitingBytes, limit, remedy });
   }
 

@@ -8,7 +8,13 @@ import { attempt } from "../../base/errors.ts";
 import { expectWritable } from "../../quorum/read-only.ts";
 import { ANY_VERSION, wordsOfStep } from "../atomic-step.ts";
 import type { BucketCommands } from "../bucket-commands.ts";
-import { type Parsed, isReading, keysOf, knownCommand, parseCommand } from "../commands/command-table.ts";
+import {
+  type Parsed,
+  isReading,
+  keysOf,
+  knownCommand,
+  parseCommand,
+} from "../commands/command-table.ts";
 import { KeyRun } from "../key-run.ts";
 import { maySplit } from "../cross-slot.ts";
 import { keysOfMany, manyKeysCommand, mayWriteMany, writtenOfMany } from "../many-keys.ts";
@@ -65,8 +71,9 @@ export class CommandQueue {
     return maySplit(this.#bucket);
   }
 
-  /** @throws HutchError `read-only` */
+  /** @throws CommandError, HutchError unless the client may write some key of the bucket */
   expectWritable(): void {
+    this.#bucket.caller.requireBucket(true);
     expectWritable(this.#bucket.world.store.buckets.properties(this.bucket));
   }
 

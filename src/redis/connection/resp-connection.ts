@@ -467,7 +467,9 @@ export class RespConnection implements SocketClient {
       if (this.#answers[0] === answer) this.#advanceSoon();
       end();
     };
-    reply.then(settle, (thrown: unknown) => settle(this.#failedReply(thrown, observed, listLength)));
+    reply.then(settle, (thrown: unknown) =>
+      settle(this.#failedReply(thrown, observed, listLength)),
+    );
   }
 
   /** @param listLength the commands of an `EXEC` whose client may need a list; otherwise 0 */
@@ -628,7 +630,7 @@ export class RespConnection implements SocketClient {
     if (!(reply instanceof CutList))
       return this.#replyWriter.write(scratch, reply, version, PIECE_BYTES);
     if (!this.#write(reply.items, version)) return false;
-    scratch.length--;
+    scratch.length -= "\r\n".length;
     this.#client.isGone = true;
     return true;
   }

@@ -23,7 +23,7 @@ export class Pushes {
 }
 
 /**
- * A failed `EXEC` for a client that may be phpredis 5: the error for each command, without the list's last byte, after
+ * A failed `EXEC` for a client that may be phpredis 5: the error for each command, without the last line's end, after
  * which the connection closes. phpredis needs a list, and throws at its first line. Other libraries would overlook the
  * errors in a whole list, and report the broken connection.
  */

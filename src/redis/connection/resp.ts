@@ -140,7 +140,8 @@ export class CommandReader {
   /** Returns whether there is more to parse. */
   #join(): boolean {
     const leftBytes = this.#held.length - this.#at;
-    if (this.#pieces.length === 0 || leftBytes + this.#piecesBytes < this.#wantedBytes) return false;
+    if (this.#pieces.length === 0 || leftBytes + this.#piecesBytes < this.#wantedBytes)
+      return false;
     const bytesMin = Math.max(this.#wantedBytes - leftBytes, JOINED_BYTES);
     let [count, bytes] = [0, 0];
     while (count < this.#pieces.length && bytes < bytesMin) bytes += this.#pieces[count++]!.length;

@@ -1,7 +1,7 @@
 /**
  * `MULTI` and `EXEC`, for the port and for HTTP.
  *
- *   - A transaction that writes several keys is refused, unless it is a batch or may be split (`transaction-writes.ts`).
+ *   - A transaction that writes several keys is refused, unless it is a batch or may be split (`cross-slot.ts`).
  *   - The commands on one key are one atomic step (`atomic-step.ts`). `DEL`, `EXISTS`, `MGET` and `MSET` count as one
  *     command for each of their keys.
  *   - Steps run one after the other, in the order of their last commands. Neighbours with the same commands run side by

@@ -58,7 +58,12 @@ testUnless(lacking("phpredis"))("they throw for a transaction that writes severa
       const php = PHP.replace('expire("n", 60)', 'decr("m")');
       expect(await Bun.$`php -r ${php} ${port}`.text()).toBe("CROSSSLOT CROSSSLOT ");
       for (const client of [new Redis(url), await createClient({ url }).connect()]) {
-        const failure = await client.multi().incr("n").decr("m").exec().catch((error) => error);
+        const failure = await client
+          .multi()
+          .incr("n")
+          .decr("m")
+          .exec()
+          .catch((error) => error);
         // ioredis throws the reply to `EXEC`, with the refusals before it.
         expect((failure.previousErrors?.[0] ?? failure).message).toStartWith("CROSSSLOT");
         expect(await client.exists(["n", "m"])).toBe(0);
