@@ -200,6 +200,8 @@ describe("rules", () => {
     ];
     const facts = ownFacts({
       kv: { buckets: {} },
+      commands: { crossSlots: { recent: () => [] } },
+      clock: { monoMs: () => 0 },
       admission: { heavy: { times: { groupable: () => [] } } },
       self: { facts: () => node("a"), settings: () => ({}) },
       keyHash: () => "",
