@@ -3,7 +3,7 @@
  * encoding only there.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { type Bucket, HutchClient, type ValueEntry } from "../../src/client/index.ts";
+import { type Bucket, HutchClient, type ValueEntry, bytes } from "../../src/client/index.ts";
 import { type LocalNode, makeSiblingBucket, startLocalNode } from "./local-node.ts";
 
 let node: LocalNode;
@@ -125,6 +125,34 @@ describe.each(["", "gzip", "zstd"])('a value of content encoding "%s"', (encodin
     expect([listed!.entry, read]).toMatchObject([same, same]);
     expect(value).toEqual(["a"]);
   });
+});
+
+test("download() has the whole value behind a proxy that decompresses it, and refuses a range", async () => {
+  /** As nginx does with `gunzip on`: the range is still that of the stored bytes. */
+  async function decompressing(request: Request): Promise<Response> {
+    const response = await node.send(request.url, request);
+    const { status, headers } = response;
+    if (headers.get("Content-Encoding") !== "gzip") return response;
+    headers.delete("Content-Encoding");
+    headers.delete("Content-Length");
+    return new Response(Bun.gunzipSync(await response.bytes()), { status, headers });
+  }
+  await using proxy = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: decompressing });
+  const bucket = new HutchClient({ urls: [proxy.url.origin] }).bucket("items");
+  const value = Array.from({ length: 5000 }, (_, at) => `item ${at}`);
+  await store("unzipped", { value, encoding: "gzip" });
+  expect(await new Response((await bucket.download("unzipped"))!.stream).json()).toEqual(value);
+  await expect(bucket.download("unzipped", { range: [0, 1e6] })).rejects.toThrow("read all of it");
+});
+
+test("a value with a list of encodings is not written again under that name", async () => {
+  const headers = { "Content-Encoding": "gzip, gzip" };
+  const body = Bun.gzipSync(Bun.gzipSync("twice"));
+  await fetch(`${server.url}v1/kv/items/twice`, { method: "PUT", headers, body });
+  const updating = clientOf()
+    .bucket("items", { codec: bytes() })
+    .update("twice", (now) => now!);
+  await expect(updating).rejects.toThrow("with one encoding");
 });
 
 describe("behind a proxy that compresses and keeps the ETag", () => {

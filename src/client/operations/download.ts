@@ -11,7 +11,7 @@
 
 import { messageOf } from "../../base/errors.ts";
 import { inTime } from "../transport/call-clock.ts";
-import { expectDecoded, formatOf } from "../values/content-encoding.ts";
+import { expectDecoded, hasCompression } from "../values/content-encoding.ts";
 import { RequestError, ValueError } from "../values/errors.ts";
 import { type Platform, sleep, whenAborted } from "../platform/platform.ts";
 import { isAwayOrBusy } from "../transport/retry.ts";
@@ -112,11 +112,12 @@ export class Incoming {
     const { headers } = response;
     const [first, last = Infinity] = options.range ?? [0];
     const { start, end, sizeBytes } = placeOf(response, first);
-    // The runtime decodes the body, so its length and offsets are not those of the stored value.
-    const isEncoded = formatOf(headers.get("Content-Encoding") ?? "") !== undefined;
+    // The runtime or a proxy decodes the body, so its length and offsets are not those of the stored value.
+    const encoding = headers.get("Content-Encoding") ?? headers.get("X-Stored-Encoding") ?? "";
+    const isEncoded = hasCompression(encoding);
     if (isEncoded && options.range !== undefined)
       throw new ValueError(
-        `Cannot read a part of the value: it is stored as "${headers.get("Content-Encoding")}"; read all of it`,
+        `Cannot read a part of the value: it is stored as "${encoding}"; read all of it`,
       );
     this.headers = headers;
     this.sizeBytes = sizeBytes === Infinity ? undefined : sizeBytes;

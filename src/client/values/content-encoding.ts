@@ -7,6 +7,7 @@
  * as they are, as `fetch` does.
  */
 
+import { IS_WORKERD } from "../platform/web-platform.ts";
 import { ValueError } from "./errors.ts";
 
 /** Names of HTTP (RFC 9110, section 8.4.1), and what Compression Streams call the same. */
@@ -64,21 +65,32 @@ export async function decodeContent(value: Uint8Array, contentEncoding = ""): Pr
 
 /**
  * `fetch` passes zstd on unchanged where the runtime cannot decode it, as on Node 20 and 22. No runtime tells whether
- * it can, so the bytes are examined.
+ * it can, so the bytes are examined. workerd decodes only `gzip` and `br`, in that spelling.
  *
  * @param start the first bytes of a response's body
  * @throws ValueError if they are still compressed
  */
 export function expectDecoded(start: Uint8Array, contentEncoding: string | null): void {
-  if (contentEncoding === null || formatOf(contentEncoding) !== "zstd") return;
+  if (contentEncoding === null) return;
+  const isLeft = IS_WORKERD
+    ? hasCompression(contentEncoding) && !/^(?:gzip|br)$/.test(contentEncoding)
+    : formatOf(contentEncoding) === "zstd" && isZstdFrame(start) && !canEncode("zstd");
+  if (isLeft)
+    throw new ValueError(
+      `Cannot read the value: it is stored as "${contentEncoding}", which this runtime does not decode; store it ` +
+        "as gzip, or use Node 24 or Bun",
+    );
+}
+
+function isZstdFrame(start: Uint8Array): boolean {
   const magic = start.subarray(0, 4).reduceRight((sum, byte) => 256 * sum + byte, 0);
   // The second is the magic number of skippable frames (RFC 8878).
-  const isFrame = magic === 0xfd2fb528 || magic >>> 4 === 0x184d2a5;
-  if (isFrame && !canEncode("zstd"))
-    throw new ValueError(
-      'Cannot read the value: it is stored as "zstd", which this runtime does not decode; store it as gzip, or use ' +
-        "Node 24 or Bun",
-    );
+  return magic === 0xfd2fb528 || magic >>> 4 === 0x184d2a5;
+}
+
+/** Also for a list of encodings, such as `deflate, gzip`. */
+export function hasCompression(contentEncoding: string): boolean {
+  return contentEncoding.split(",").some((name) => formatOf(name.trim()) !== undefined);
 }
 
 /** `undefined` for an encoding that is not a compression. */

@@ -5,7 +5,8 @@
  */
 
 import { utf8 } from "../../base/bytes.ts";
-import { canEncode } from "./content-encoding.ts";
+import { canEncode, hasCompression } from "./content-encoding.ts";
+import { ValueError } from "./errors.ts";
 import type { Sibling, ValueEntry, WriteOptions } from "./types.ts";
 
 export type Kept = Pick<ValueEntry<unknown>, "contentType" | "contentEncoding" | "metadata">;
@@ -15,8 +16,14 @@ const UNTYPED = "application/octet-stream";
 /** A node's limit on metadata, names included. */
 const METADATA_BYTES_MAX = 4096;
 
+/** @throws ValueError for a list of encodings, which some runtimes undo and others do not */
 export function keeping(kept: Kept, options: WriteOptions): WriteOptions {
   const { contentType, contentEncoding, metadata } = kept;
+  const isList = contentEncoding?.includes(",") === true && hasCompression(contentEncoding);
+  if (isList && options.contentEncoding === undefined)
+    throw new ValueError(
+      `Cannot write the value as "${contentEncoding}" again: store it with one encoding, such as gzip`,
+    );
   const hasEnd = (options.ttl ?? options.expiresAt) !== undefined;
   return {
     ...options,

@@ -142,7 +142,7 @@ function largeReadingOf(answer: Response, pathOf: PathOf): KeyReading | undefine
     bytes: EMPTY_BYTES,
     content: undefined,
     contentType: header("Content-Type"),
-    contentEncoding: header("Content-Encoding"),
+    contentEncoding: header("X-Stored-Encoding"),
     meta,
     expiresAt: header("X-Expires-At") || undefined,
   };

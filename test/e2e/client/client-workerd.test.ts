@@ -80,6 +80,11 @@ describeUnless(missing)("on workerd", () => {
     expect(await ask("updates")).toBe("100");
   });
 
+  test("a value that workerd leaves compressed is refused, and stays as it is", async () => {
+    const refused = "ValueError ValueError hello";
+    expect(await ask("encodings")).toBe(`hello hello hello ${refused} ${refused}`);
+  });
+
   test("concurrent requests write one key", async () => {
     const answers = await Promise.all(Array.from({ length: 20 }, () => ask("put")));
     expect(answers).toEqual(Array(20).fill("1"));

@@ -1,5 +1,5 @@
 /** A Worker whose requests share their clients. The path names the scene. */
-import { HutchClient } from "client.js";
+import { HutchClient, bytes } from "client.js";
 import { KvNamespace } from "workers.js";
 
 const times = (count, call) => Promise.all(Array.from({ length: count }, (_, i) => call(i)));
@@ -16,6 +16,21 @@ const scenes = {
     const bucket = client.bucket("kv");
     await times(100, () => bucket.update("count", (count = 0) => count + 1));
     return bucket.get("count");
+  },
+  async encodings() {
+    const bucket = client.bucket("kv", { codec: bytes() });
+    const outcomes = [];
+    for (const contentEncoding of ["gzip", "deflate", "x-gzip"]) {
+      await bucket.put(contentEncoding, new TextEncoder().encode("hello"), { contentEncoding });
+      const calls = [
+        () => bucket.update(contentEncoding, (now) => now).then(({ value }) => value),
+        () => bucket.download(contentEncoding).then(({ stream }) => stream),
+        () => bucket.batch([{ op: "get", key: contentEncoding }]).then(([{ value }]) => value),
+      ];
+      for (const call of calls)
+        outcomes.push(await call().then((body) => new Response(body).text()).catch(({ name }) => name));
+    }
+    return outcomes.join(" ");
   },
   put: () => kv.put("k", "1").then(() => kv.get("k")),
   abandon() {
