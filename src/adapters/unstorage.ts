@@ -77,7 +77,10 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
     name: "hutch",
     options,
     getInstance: () => client,
-    hasItem: (key) => hasValue(bucket, pathOf(key)),
+    async hasItem(key) {
+      const count = await bucket.siblingCount(pathOf(key));
+      return count <= 1 ? count === 1 : hasValue(bucket, pathOf(key));
+    },
     async getItem(key) {
       const value = await bucket.get(pathOf(key), KEEP_SIBLINGS);
       return value === undefined ? null : decoder.decode(value);
@@ -110,7 +113,7 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
   };
 }
 
-/** Unlike `has`, it is false if the newest sibling is a delete or has expired. It does not load a large value. */
+/** For a key with siblings: false if the newest is a delete or has expired. It does not load a large value. */
 async function hasValue(bucket: PlainBucket, key: string): Promise<boolean> {
   try {
     const found = await bucket.download(key);

@@ -44,6 +44,7 @@ import {
   entryOf,
   factsOf,
   readPresence,
+  readSiblingCount,
   valueBytesOf,
   readRawEntry,
 } from "./wire/readings.ts";
@@ -210,6 +211,11 @@ export class Bucket<Value, Input = Value> {
   }
 
   async has(key: string, options: CallOptions = {}): Promise<boolean> {
+    return (await this.siblingCount(key, options)) > 0;
+  }
+
+  /** 0 for an absent key, and more than 1 for one with siblings. It transfers no value. */
+  async siblingCount(key: string, options: CallOptions = {}): Promise<number> {
     // Node closes its connection after each HEAD.
     const headers = { "If-None-Match": "*" };
     const request = { method: "GET", path: keyPath(this.name, key), headers } as const;
@@ -218,7 +224,7 @@ export class Bucket<Value, Input = Value> {
       key,
       request,
       this.#callOptions(options, "has"),
-      readPresence,
+      readSiblingCount,
     );
   }
 

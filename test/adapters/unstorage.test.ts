@@ -105,6 +105,18 @@ test("hasItem, getKeys and getItem agree on keys with siblings", async () => {
   expect(await storage.getKeys()).toEqual(["empty", "replaced"]);
 });
 
+test("hasItem gets no body, whose cancellation would close the connection", async () => {
+  await storageOf({ bucket: "asked" }).setItem("page", "x".repeat(100_000));
+  const responses = [];
+  const fetch = async (url, init) => {
+    const response = await node.send(url, init);
+    if (url.includes("/v1/kv/")) responses.push([response.status, response.body]);
+    return response;
+  };
+  expect(await storageOf({ bucket: "asked", fetch }).hasItem("page")).toBe(true);
+  expect(responses).toEqual([[304, null]]);
+});
+
 test("getKeys reads all pages, and one again that was incomplete", async () => {
   const keys = Array.from({ length: 3 }, (_, at) => `k${at}`);
   await storageOf({ bucket: "paged" }).setItems(keys.map((key) => ({ key, value: 1 })));

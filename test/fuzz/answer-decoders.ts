@@ -200,6 +200,7 @@ const client: readonly Decoder[] = [
       "client/wire/readings.ts readWritten",
       "client/wire/readings.ts readAdded",
       "client/wire/readings.ts readPresence",
+      "client/wire/readings.ts readSiblingCount",
     ],
     valid: fc.constantFrom(
       answer(204, new Uint8Array(0), { ...VALUE_HEADERS, "X-Acks": "2/3" }),

@@ -295,6 +295,10 @@ export async function readPresence(response: Response): Promise<boolean> {
   throw problem;
 }
 
+export async function readSiblingCount(response: Response): Promise<number> {
+  return (await readPresence(response)) ? Number(response.headers.get("X-Siblings")) || 1 : 0;
+}
+
 /** The error for a problem inside a batch. */
 export function problemIn(
   problem: Readonly<Record<string, unknown>>,
