@@ -331,6 +331,29 @@ test("metadata that is no plain object is refused", async () => {
     );
 });
 
+test("hidden state and numbers that JSON lacks are refused by each kind of write", async () => {
+  class Money {
+    readonly #cents = 5;
+    get cents() {
+      return this.#cents;
+    }
+  }
+  const bucket = clientOf().bucket("b");
+  const lost = [new Money(), new (class extends Money {})(), NaN, -Infinity, new Date(NaN)];
+  for (const value of lost)
+    for (const write of [
+      () => bucket.put("unheld", value),
+      () => bucket.put("unheld", { items: [value] }),
+      () => bucket.patch("unheld", { set: { price: value } } as never),
+      () => bucket.batch([{ op: "put", key: "unheld", value }]),
+    ])
+      await expect(write()).rejects.toBeInstanceOf(ValueError);
+  await expect(bucket.put("unheld", { total: 0 / 0 })).rejects.toThrow('NaN in "total"');
+  const endless = bucket.batch([{ op: "put", key: "unheld", value: 1, ttl: NaN }]);
+  await expect(endless).rejects.toThrow('NaN in "ttl"');
+  expect(await bucket.has("unheld")).toBe(false);
+});
+
 test("values that JSON can hold are stored as before", async () => {
   const bucket = clientOf().bucket("b");
   const convertible = Object.assign(new Map(), { toJSON: () => ({}) });
@@ -342,7 +365,11 @@ test("values that JSON can hold are stored as before", async () => {
     Buffer.from("hi"),
     Uint8Array.of(1),
     convertible,
-    { empty: {}, text: "{}", convertible, at: new Date(0), none: undefined, nan: NaN },
+    { empty: {}, text: "{}", convertible, at: new Date(0), none: undefined, nothing: null },
+    new (class Unset {
+      name = undefined;
+      greet() {}
+    })(),
     [{}, new (class Empty {})(), new URL("http://a/"), Uint8Array.of(1), Object(1)],
   ]) {
     await bucket.put("held", value);

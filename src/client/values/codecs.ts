@@ -112,22 +112,40 @@ function lossRemedy(value: unknown): string {
   if ("then" in value && typeof value.then === "function") return "await it first";
   if (Symbol.asyncIterator in value && ("pipe" in value || JSON.stringify(value) === "{}"))
     return "use upload() for a stream";
+  if (hasOnlyHiddenState(value)) return "give its class a toJSON(), or convert it to a plain object";
   if (/^(?:Object|Array)$/.test(classOf(value)) || JSON.stringify(value) !== "{}") return "";
   return OPAQUE_BYTES.test(classOf(value))
     ? "use the codec bytes()"
     : "convert it to an object or an array";
 }
 
+/** An instance without fields of its own, whose methods or getters lead to its state, such as `#` fields. */
+function hasOnlyHiddenState(value: object): boolean {
+  if (classOf(value) !== "Object" || Object.keys(value).length > 0) return false;
+  // The last prototype is that of all objects, also in another realm.
+  let prototype: object | null = Object.getPrototypeOf(value);
+  for (; prototype && Object.getPrototypeOf(prototype); prototype = Object.getPrototypeOf(prototype))
+    if (Reflect.ownKeys(prototype).some((name) => name !== "constructor")) return true;
+  return false;
+}
+
 /** A replacer for `JSON.stringify` that replaces nothing. */
-function expectKept(name: string, value: unknown): unknown {
+function expectKept(this: unknown, name: string, value: unknown): unknown {
+  const place = name && ` in "${name}"`;
+  // `toJSON` has already made `null` of an invalid date.
+  const given: unknown = value === null ? Object(this)[name] : value;
+  if ((typeof given === "number" || classOf(given) === "Date") && !Number.isFinite(Number(given)))
+    throw new ValueError(
+      `Cannot write ${String(given)}${place} as JSON: it would become null; write null or a text instead`,
+    );
   const remedy = lossRemedy(value);
   if (remedy === "") return value;
   throw new ValueError(
-    `Cannot write this ${classOf(value)}${name && ` in "${name}"`} as JSON: its contents would be lost; ${remedy}`,
+    `Cannot write this ${classOf(value)}${place} as JSON: its contents would be lost; ${remedy}`,
   );
 }
 
-/** @throws ValueError if JSON cannot hold the value, or would drop the contents of an object in it */
+/** @throws ValueError if JSON cannot hold the value, or would drop a number or the contents of an object in it */
 export function encodeJson(value: unknown): string {
   let encoded: string | undefined;
   try {
@@ -137,8 +155,8 @@ export function encodeJson(value: unknown): string {
   }
   if (encoded === undefined)
     throw new ValueError(`Cannot write the value as JSON: JSON has no ${typeof value}`);
-  // A replacer is slow, so it runs only if some object has come out empty.
-  if (encoded.includes("{}")) JSON.stringify(value, expectKept);
+  // A replacer is slow, so it runs only if some object has come out empty, or some value as null.
+  if (encoded.includes("{}") || encoded.includes("null")) JSON.stringify(value, expectKept);
   else if (!Object(value).toJSON) expectKept("", value);
   return encoded;
 }

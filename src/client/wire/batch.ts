@@ -25,7 +25,7 @@ export async function batchBody<Value, Input>(
     const encoded = await encodedBy(codec, value);
     const content =
       typeof encoded === "string" ? { value: encoded } : { valueB64: toBase64url(encoded) };
-    return JSON.stringify({ contentType: codec.contentType, bucket, ...others, ...content });
+    return encodeJson({ contentType: codec.contentType, bucket, ...others, ...content });
   });
   return `{"ops":[${(await Promise.all(encoding)).join()}]}`;
 }
