@@ -1,5 +1,8 @@
 /** `hutch/next` as Next.js calls it: two servers of one application, on a whole node in this process. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { type NextCache, nextCache } from "../../src/adapters/next/index.ts";
 import { nextProcess } from "../../src/adapters/next/world.ts";
 import { bytes, HutchClient } from "../../src/client/index.ts";
@@ -19,6 +22,8 @@ class Server {
   readonly said: string[] = [];
   isCutOff = false;
   sent = 0;
+  /** The pages that `next build` has rendered, by their keys. */
+  readonly built = new Map();
   readonly cache: NextCache;
 
   constructor(bucket: string, options = {}) {
@@ -28,6 +33,7 @@ class Server {
         ...nextProcess,
         nowMs: () => this.nowMs,
         variable: (name) => this.variables[name] ?? "",
+        builtPage: async (_, key, { kind }) => (kind === "APP_PAGE" && this.built.get(key)) || null,
         warn: (line) => this.said.push(line),
         send: async (url, request) => {
           this.sent++;
@@ -166,6 +172,68 @@ describe("cacheHandler", () => {
     });
     a.nowMs += 3600 * 1000;
     expect(await a.request().get("/blog", APP)).toBeNull();
+  });
+});
+
+describe("a page that the build has rendered", () => {
+  const BUILT = { ...PAGE, html: "built" };
+  const serversOf = (bucket: string) =>
+    [1, 2].map(() => {
+      const server = new Server(bucket);
+      server.built.set("/blog", { lastModified: server.nowMs - 1000, value: BUILT });
+      return server;
+    });
+  const htmlAt = async (server: Server) => (await server.request().get("/blog", APP))?.value?.html;
+  const bucketOf = (name: string) =>
+    new HutchClient({ urls: [NODE_URL], fetch: node.send }).bucket(name);
+
+  test("is served until one of its tags is invalidated", async () => {
+    const [a, b] = serversOf("built-tags");
+    await a.request().revalidateTag("other");
+    expect([await htmlAt(a), await htmlAt(b)]).toEqual(["built", "built"]);
+    await a.request().revalidateTag("posts");
+    expect([await htmlAt(a), await htmlAt(b)]).toEqual([undefined, undefined]);
+  });
+
+  test("does not return when the entry that has replaced it is gone", async () => {
+    const [a, b] = serversOf("built-replaced");
+    await a.request().set("/blog", PAGE, LIFE);
+    expect(await htmlAt(b)).toBe(PAGE.html);
+    await bucketOf("built-replaced").delete("page/build-1//blog");
+    expect(await htmlAt(b)).toBeUndefined();
+  });
+
+  test("is served for months, unless an invalidation may have expired unseen", async () => {
+    const [a] = serversOf("built-old");
+    for (const days of [20, 20, 20]) {
+      a.nowMs += days * DAY * 1000;
+      expect(await htmlAt(a)).toBe("built");
+    }
+    a.nowMs += 30 * DAY * 1000;
+    expect(await htmlAt(a)).toBeUndefined();
+  });
+
+  test("is not replaced by a render that an outage has caused", async () => {
+    const [a] = serversOf("built-away");
+    const request = a.request();
+    a.isCutOff = true;
+    expect(await request.get("/blog", APP)).toBeNull();
+    a.isCutOff = false;
+    a.nowMs += 5000;
+    await request.set("/blog", PAGE, LIFE);
+    expect(await htmlAt(a)).toBe("built");
+  });
+
+  test("is read by the application's own Next.js, which may keep and write nothing", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "hutch-next-"));
+    await Bun.write(
+      join(folder, "node_modules/next/dist/server/lib/incremental-cache/file-system-cache.js"),
+      "exports.default = class { constructor(server) { this.get = async (key) => ({ key, ...server }); } };",
+    );
+    const server = { serverDistDir: join(folder, ".next/server"), flushToDisk: true };
+    const read = await nextProcess.builtPage(server, "/blog", APP);
+    rmSync(folder, { recursive: true });
+    expect(read).toEqual({ key: "/blog", ...server, flushToDisk: false, maxMemoryCacheSize: 0 });
   });
 });
 

@@ -5,6 +5,7 @@
  * Pages belong to the build that made them, for they name its files. Fetched data outlives a build.
  */
 
+import { BuiltPages } from "./built-pages.ts";
 import { type Unpacked, pack } from "./packed.ts";
 import { LIFE_SECONDS, type SharedStore, type Write } from "./shared-store.ts";
 import type { Tags } from "./tags.ts";
@@ -53,26 +54,37 @@ export class PageCache {
   readonly #store: SharedStore;
   readonly #tags: Tags;
   readonly #server: ServerContext;
+  readonly #built: BuiltPages;
+  /** The keys that this request could not look up. Their renders stand in for the build's, and do not replace them. */
+  readonly #unread = new Set<string>();
 
   constructor(store: SharedStore, tags: Tags, server: ServerContext = {}) {
     this.#store = store;
     this.#tags = tags;
     this.#server = server;
+    this.#built = new BuiltPages(store, tags, server);
   }
 
-  get(key: string, context: GetContext = {}): Promise<PageEntry | null> {
+  async get(key: string, context: GetContext = {}): Promise<PageEntry | null> {
+    const entry = await this.#store.ask(() => this.#find(key, context), undefined);
+    if (entry === undefined) this.#unread.add(key);
+    return entry ?? null;
+  }
+
+  async #find(key: string, context: GetContext): Promise<PageEntry | null> {
     const isFetch = context.kind === "FETCH";
-    return this.#store.ask(async () => {
-      const stored = await this.#store.read<Head>(...(await this.#placeOf(key, isFetch)));
-      if (stored === undefined) return null;
-      const { lastModified, cacheControl } = stored.head;
-      const value = valueOf(stored);
-      const tags = isFetch ? [...(context.tags ?? []), ...(context.softTags ?? [])] : tagsOf(value);
-      const invalidated = await this.#tags.read(tags);
-      if (lastModified <= invalidated.expiredMs) return null;
-      const entry = { lastModified, value, cacheControl };
-      return lastModified <= invalidated.staleMs ? this.#stale(entry, isFetch) : entry;
-    }, null);
+    const [kind, name] = await this.#placeOf(key, isFetch);
+    const stored = await this.#store.read<Head>(kind, name);
+    const isBuilt = stored === undefined;
+    const found = isBuilt ? await this.#built.read(key, context) : { ...stored.head, value: valueOf(stored) };
+    if (found === null) return null;
+    const { lastModified, value, cacheControl } = found;
+    const tags = isFetch ? [...(context.tags ?? []), ...(context.softTags ?? [])] : tagsOf(value);
+    const invalidated = await this.#tags.read(isBuilt ? [...tags, this.#built.tagOf(name)] : tags);
+    if (lastModified <= invalidated.expiredMs) return null;
+    if (isBuilt && !(await this.#built.isKnown(name, lastModified, invalidated))) return null;
+    const entry = { lastModified, value, cacheControl };
+    return lastModified <= invalidated.staleMs ? this.#stale(entry, isFetch) : entry;
   }
 
   async set(key: string, value: PageValue, context: SetContext = {}): Promise<void> {
@@ -81,7 +93,12 @@ export class PageCache {
     const seconds = cacheControl?.expire ?? LIFE_SECONDS;
     const prepare = async (write: Write): Promise<void> => {
       const entry = pack(entryOf({ lastModified, value, cacheControl }));
-      await write(...(await this.#placeOf(key, isFetch)), entry, seconds);
+      const [kind, name] = await this.#placeOf(key, isFetch);
+      if (!isFetch && (await this.#built.has(key, context))) {
+        if (this.#unread.has(key)) return;
+        await this.#tags.invalidate([this.#built.tagOf(name)]);
+      }
+      await write(kind, name, entry, seconds);
     };
     const id = isFetch ? `fetch/${key}` : `page/${this.#server.serverDistDir}/${key}`;
     await this.#store.ask(() => this.#store.inOrder(id, prepare), undefined);

@@ -4,6 +4,7 @@
  *   expired   older entries are gone
  *   stale     older entries may be served once more while they are regenerated ...
  *   end       ... until then
+ *   valid     the page of the build that has this tag was found valid (`built-pages.ts`)
  *
  * An invalidation that no node has accepted is kept, and retried before the next read. Until then
  * this server reads nothing from the cache.
@@ -12,7 +13,7 @@
 import type { BatchResult } from "../../client/index.ts";
 import { LIFE_SECONDS, type SharedStore } from "./shared-store.ts";
 
-type Tag = Readonly<Partial<Record<"expired" | "stale" | "end", number>>>;
+type Tag = Readonly<Partial<Record<"expired" | "stale" | "end" | "valid", number>>>;
 
 /**
  * The latest invalidation among several tags. Entries from before `expiredMs` are gone, from before
@@ -21,6 +22,8 @@ type Tag = Readonly<Partial<Record<"expired" | "stale" | "end", number>>>;
 export interface Invalidated {
   readonly expiredMs: number;
   readonly staleMs: number;
+  /** The latest `confirm` among them. */
+  readonly validMs: number;
 }
 
 /** The most operations in one batch. */
@@ -49,6 +52,14 @@ export class Tags {
     const { expire } = durations ?? {};
     const end = expire === undefined ? undefined : { end: nowMs + expire * 1000 };
     const change: Tag = durations === undefined ? { expired: nowMs } : { stale: nowMs, ...end };
+    await this.#change(tags, change);
+  }
+
+  confirm(tag: string): Promise<void> {
+    return this.#change([tag], { valid: this.#store.world.nowMs() });
+  }
+
+  async #change(tags: readonly string[], change: Tag): Promise<void> {
     for (const tag of tags) this.#untold.set(tag, { ...this.#untold.get(tag), ...change });
     for (const tag of this.#untold.keys()) {
       if (this.#untold.size <= UNTOLD_MAX) break;
@@ -64,15 +75,17 @@ export class Tags {
     const nowMs = this.#store.world.nowMs();
     let expiredMs = 0;
     let staleMs = 0;
+    let validMs = 0;
     for (let start = 0; start < tags.length; start += TAGS_AT_ONCE) {
       const keys = await this.#keysOf(tags.slice(start, start + TAGS_AT_ONCE));
       for (const result of await this.#store.tags.batch(keys.map((key) => ({ op: "get", key })))) {
-        const { expired = 0, stale = 0, end = Infinity } = tagIn(result);
+        const { expired = 0, stale = 0, end = Infinity, valid = 0 } = tagIn(result);
         expiredMs = Math.max(expiredMs, expired, end <= nowMs ? stale : 0);
         staleMs = Math.max(staleMs, stale);
+        validMs = Math.max(validMs, valid);
       }
     }
-    return { expiredMs, staleMs };
+    return { expiredMs, staleMs, validMs };
   }
 
   async #tell(): Promise<void> {
