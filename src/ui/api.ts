@@ -55,6 +55,18 @@ export function isProblem(thrown: unknown): thrown is RequestError {
   return thrown instanceof RequestError && thrown.status >= 400;
 }
 
+/** For a write: whether it may have been applied although it has failed. */
+export function isUncertain(thrown: unknown): boolean {
+  if (!(thrown instanceof RequestError)) return false;
+  const { retry, code } = thrown;
+  return retry === "safe-with-idempotency-key" || code === "write-indeterminate" || code === "internal";
+}
+
+/** The message for a write that may have been applied. */
+export function uncertainWords(thrown: unknown, advice = "Check the page before you repeat it."): string {
+  return `${wordsOf(thrown)}. The outcome is unknown: the change may have been applied. ${advice}`;
+}
+
 /** The message to show for anything that was thrown. */
 export function wordsOf(thrown: unknown): string {
   if (thrown instanceof RequestError && thrown.status === 0) return NO_ANSWER;

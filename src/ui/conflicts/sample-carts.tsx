@@ -4,7 +4,7 @@ import type { Sibling } from "../keys/key-client.ts";
 import { hashOf } from "../keys/keys-place.ts";
 import { Button, type ButtonProps } from "../parts/button.tsx";
 import { useLoaded } from "../parts/loaded.ts";
-import { Failure, useWork } from "../parts/work.tsx";
+import { Failure, useChanging } from "../parts/work.tsx";
 import { SAMPLE, clash, merge, readSample, remove } from "./sample.ts";
 
 export interface SampleCartsProps {
@@ -16,7 +16,7 @@ export interface SampleCartsProps {
 
 export function SampleCarts({ isThere, onChanged }: SampleCartsProps): preact.JSX.Element {
   const sample = useLoaded(isThere ? "sample" : "", readSample);
-  const work = useWork(() => {
+  const work = useChanging(() => {
     sample.again();
     onChanged();
   });

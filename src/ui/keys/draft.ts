@@ -55,6 +55,11 @@ export function hasCrdt(siblings: readonly Sibling[]): boolean {
   return siblings.some(({ isMerged }) => isMerged);
 }
 
+/** The update that writes a whole value as a CRDT. */
+export function replacementOf(json: string): string {
+  return `{"replace": ${json}}`;
+}
+
 /** Whether one text can hold all of them. Tombstones have no content. */
 export function isMergeable(siblings: readonly Sibling[]): boolean {
   const values = siblings.filter(({ isDeleted }) => !isDeleted);

@@ -3,6 +3,7 @@
  * again after a visit to another key or view, and after a token has expired.
  */
 import { useState } from "preact/hooks";
+import type { Attempts } from "./attempts.ts";
 import type { Draft } from "./draft.ts";
 import type { Version } from "./key-client.ts";
 
@@ -15,6 +16,7 @@ export interface Editing {
   readonly draft: Draft;
   /** What the page showed when the editor opened. Only the user may replace it with a later read. */
   readonly base: Version;
+  readonly attempts: Attempts;
 }
 
 /** One more drops the draft that was changed longest ago. */

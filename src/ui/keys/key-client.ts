@@ -12,10 +12,10 @@ import type { WriteOptions } from "../../client/values/types.ts";
 import type { SiblingJson } from "../../base/encoding/sibling-json.ts";
 import { etagIn, ifVersion } from "../../client/wire/etags.ts";
 import { bytesOf, listIn, readWritten } from "../../client/wire/readings.ts";
-import { webPlatform } from "../../client/platform/web-platform.ts";
 import { keyPath, problemOf, writeHeaders } from "../../client/wire/wire.ts";
 import { client, getJson } from "../api.ts";
 import type { BucketFacts } from "../buckets/bucket-facts.ts";
+import { type Attempt, firstAttempt } from "./attempts.ts";
 import { type StoredKey, labelOf } from "./stored-key.ts";
 
 /** The empty level is not sent, so the bucket's own level applies. */
@@ -69,6 +69,8 @@ export type KeyReading =
     }
   | { readonly kind: "absent"; readonly context: string; readonly isDeleted: boolean }
   | { readonly kind: "too-large"; readonly context: string; readonly etag: string };
+
+export type Found = Extract<KeyReading, { kind: "found" }>;
 
 /** The state of a key that a write replaces. */
 export type Version =
@@ -232,32 +234,32 @@ export class KeyOfBucket {
     return { context, ...ifVersion({ key: labelOf(this.key), etag: version.etag, context }) };
   }
 
-  put({ bytes, ...options }: NewValue, level: Level): Promise<string> {
+  put({ bytes, ...options }: NewValue, level: Level, sent = firstAttempt()): Promise<string> {
     const contentType = options.contentType || "application/octet-stream";
-    return this.#write("PUT", { ...options, contentType }, level, bytes);
+    return this.#write("PUT", { ...options, contentType }, level, sent, bytes);
   }
 
   /**
    * Applies a CRDT update, given as JSON. It merges with other updates, but brings back no key that is gone. A whole
    * value replaces only the version `base`.
    */
-  patch(change: string, base: Version, level: Level): Promise<string> {
+  patch(change: string, base: Version, level: Level, sent = firstAttempt()): Promise<string> {
     const isWhole = "replace" in Object(attempt(SyntaxError, () => JSON.parse(change)));
     const condition = isWhole ? { ...this.conditionOn(base), context: "" } : { ifMatch: "*" };
-    return this.#write("PATCH", { contentType: "application/json", ...condition }, level, change);
+    return this.#write("PATCH", { contentType: "application/json", ...condition }, level, sent, change);
   }
 
   delete(condition: Condition, level: Level): Promise<string> {
-    return this.#write("DELETE", condition, level);
+    return this.#write("DELETE", condition, level, firstAttempt());
   }
 
   async #write(
     method: "PUT" | "PATCH" | "DELETE",
     options: WriteOptions,
     level: Level,
+    { idempotencyKey, isFirst }: Attempt,
     body?: Uint8Array | string,
   ): Promise<string> {
-    const idempotencyKey = webPlatform.newIdempotencyKey();
     const headers = {
       ...writeHeaders({ ...options, ...consistencyOf(level), idempotencyKey }),
       ...(method === "PATCH" && { Prefer: "return=minimal" }),
@@ -266,7 +268,7 @@ export class KeyOfBucket {
       method,
       path: this.path,
       headers,
-      hasNewKey: true,
+      hasNewKey: isFirst,
       ...(body !== undefined && { body }),
     };
     return (await client.exchange(request, (answer) => readWritten(answer, ""))).acks;

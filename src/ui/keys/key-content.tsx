@@ -1,9 +1,9 @@
 /** Shows the result of reading a key, with its actions: edit, delete, resolve. */
 import { useState } from "preact/hooks";
-import { isProblem } from "../api.ts";
 import { Confirm } from "../parts/dialog.tsx";
 import { Fact } from "../parts/fact.tsx";
-import { Failure, type Work } from "../parts/work.tsx";
+import { Failure } from "../parts/work.tsx";
+import { Attempts } from "./attempts.ts";
 import { fileNameOf } from "./download.ts";
 import {
   type Draft,
@@ -12,36 +12,30 @@ import {
   hasCrdt,
   isEditable,
   mergedDraft,
-  textOf,
-  valueOfDraft,
-  valueOfSibling,
+  replacementOf,
 } from "./draft.ts";
 import { type Editing, useEditing } from "./editing.ts";
 import { Editor } from "./editor.tsx";
 import {
+  type Found,
   type KeyOfBucket,
   type KeyReading,
-  type Level,
-  type NewValue,
   type Sibling,
   type Version,
   isSameVersion,
 } from "./key-client.ts";
+import { type Writer, writesOf } from "./key-writes.ts";
 import { SiblingValue } from "./sibling-value.tsx";
 import { Siblings, type SiblingsProps } from "./siblings.tsx";
 import { labelOf } from "./stored-key.ts";
 
 import { ValueFacts } from "./value-facts.tsx";
-import { acksText } from "./words.ts";
 import { Button } from "../parts/button.tsx";
 
-export interface KeyContentProps {
-  readonly stored: KeyOfBucket;
+export interface KeyContentProps extends Writer {
   readonly reading: KeyReading;
-  readonly writeLevel: Level;
   /** An absent key starts in the editor. */
   readonly isNew: boolean;
-  readonly work: Work;
   readonly onReload: () => void;
 }
 
@@ -50,13 +44,9 @@ const MERGE_HINT =
 const CHANGE_HINT =
   "This value is a CRDT. Enter a partial update, which merges with concurrent updates, " +
   'or a whole value as {"replace": VALUE}.';
-const replacementOf = (json: string): string => `{"replace": ${json}}`;
-const OUTDATED = "The key has changed or expired since the page read it, so it was left as it is.";
-const NO_EXPIRY_TO_KEEP =
-  "Cannot keep the expiry of a key that is gone: enter a TTL, or empty the field for the bucket's default";
 
 function editingOf(base: Version, title: string, initial: Draft, hint = ""): Editing {
-  return { kind: "value", title, hint, initial, draft: initial, base };
+  return { kind: "value", title, hint, initial, draft: initial, base, attempts: new Attempts() };
 }
 
 function mergeEditing(base: Version, siblings: readonly Sibling[]): Editing {
@@ -70,40 +60,6 @@ function mergeEditing(base: Version, siblings: readonly Sibling[]): Editing {
 function firstEditing({ isNew, reading }: KeyContentProps): Editing | undefined {
   if (!isNew || reading.kind !== "absent") return undefined;
   return editingOf(reading, "Write a value", NEW_DRAFT);
-}
-
-/** Each write is conditional on a version that the page has shown, and returns true on success. */
-function writesOf({ stored, writeLevel, work }: KeyContentProps) {
-  const write = (word: string, act: () => Promise<string>): Promise<boolean> =>
-    work.run(async () => {
-      try {
-        return `${word}: ${acksText(await act())}.`;
-      } catch (thrown) {
-        throw isProblem(thrown) && thrown.status === 412 ? new Error(OUTDATED) : thrown;
-      }
-    });
-  const put = (word: string, base: Version, value: () => NewValue | Promise<NewValue>) =>
-    write(word, async () =>
-      stored.put({ ...(await value()), ...stored.conditionOn(base) }, writeLevel),
-    );
-  const save = ({ kind, draft }: Editing, base: Version): Promise<boolean> =>
-    kind === "change"
-      ? write("Changed", () => stored.patch(draft.text, base, writeLevel))
-      : put("Saved", base, () => {
-          const isKept = draft.ttl.trim().toLowerCase() === "keep";
-          if (base.kind === "absent" && isKept) throw new Error(NO_EXPIRY_TO_KEEP);
-          return valueOfDraft(draft, base.context);
-        });
-  const remove = (base: Version): Promise<boolean> =>
-    write("Deleted", () => stored.delete(stored.conditionOn(base), writeLevel));
-  const keep = (sibling: Sibling, found: Found): Promise<boolean> => {
-    const { siblings, context } = found;
-    if (sibling.isDeleted) return remove(found);
-    if (!hasCrdt(siblings))
-      return put("Resolved", found, () => valueOfSibling(sibling, siblings, context));
-    return write("Resolved", () => stored.patch(replacementOf(textOf(sibling)), found, writeLevel));
-  };
-  return { keep, save, remove };
 }
 
 export function KeyContent(props: KeyContentProps): preact.JSX.Element {
@@ -195,8 +151,6 @@ function ConfirmDelete({ stored, onAnswer }: ConfirmDeleteProps): preact.JSX.Ele
     </Confirm>
   );
 }
-
-type Found = Extract<KeyReading, { kind: "found" }>;
 
 interface ReadingProps extends Pick<SiblingsProps, "fileName" | "isBusy" | "onKeep" | "onMerge"> {
   readonly reading: KeyReading;

@@ -18,13 +18,14 @@ export interface KeyPanelProps {
   readonly readLevel: Level;
   readonly writeLevel: Level;
   readonly isNew: boolean;
+  readonly isCache: boolean;
   readonly onClose: () => void;
   /** Something was written, so a list may be old. */
   readonly onChanged: () => void;
 }
 
 export function KeyPanel(props: KeyPanelProps): preact.JSX.Element {
-  const { stored, readLevel, writeLevel, isNew, onClose, onChanged } = props;
+  const { stored, readLevel, writeLevel, isNew, isCache, onClose, onChanged } = props;
   const heading = useRef<HTMLHeadingElement>(null);
   const { path } = stored;
   useEffect(() => {
@@ -55,7 +56,7 @@ export function KeyPanel(props: KeyPanelProps): preact.JSX.Element {
       {reading.value === undefined && reading.error === "" && <p class="soft">Reading…</p>}
       {reading.value !== undefined && (
         <KeyContent
-          {...{ stored, writeLevel, isNew, work }}
+          {...{ stored, writeLevel, isNew, isCache, work }}
           reading={reading.value}
           onReload={reading.again}
         />

@@ -63,7 +63,7 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
           <KeyPanel
             key={`${at.bucket}/${openId}`}
             stored={new KeyOfBucket(at.bucket, at.key)}
-            {...{ readLevel, writeLevel }}
+            {...{ readLevel, writeLevel, isCache }}
             isNew={at.isNew}
             onClose={close}
             onChanged={pages.again}

@@ -13,7 +13,7 @@ import { Card } from "../parts/card.tsx";
 import { Confirm } from "../parts/dialog.tsx";
 import { counted, listed } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";
-import { Failure, type Work, useWork } from "../parts/work.tsx";
+import { Failure, type Work, useChanging } from "../parts/work.tsx";
 import { wordsOfAdvice } from "./advice.ts";
 import { ChangeForm, type Trial, subjectOf } from "./change-form.tsx";
 import { Preview } from "./preview.tsx";
@@ -30,7 +30,7 @@ export function LayoutView() {
   const answer = useAnswer<LayoutSummary>(PATH, { everyMs: RELOAD_MS });
   const { value: layout, error, again } = answer;
   const [trial, setTrial] = useState<Trial>();
-  const { run, failed } = useWork(again);
+  const { run, failed } = useChanging(again);
   if (sample === undefined || layout === undefined)
     return error === "" || status === "limited" ? <Waiting /> : <Failure words={error} />;
   const names = sample.nodes.filter(({ state }) => state !== "left").map(({ id }) => id);

@@ -1,6 +1,6 @@
 /** The state of an action started by a click: whether it is running, its last result, and a way to retry. */
 import { useState } from "preact/hooks";
-import { wordsOf } from "../api.ts";
+import { isUncertain, uncertainWords, wordsOf } from "../api.ts";
 import { Button } from "./button.tsx";
 
 export interface Work {
@@ -13,7 +13,7 @@ export interface Work {
 }
 
 /** @param onEnd also where it failed: something may have been done */
-export function useWork(onEnd: () => void): Work {
+export function useWork(onEnd: () => void, failureWords = wordsOf): Work {
   const [state, setState] = useState({ isBusy: false, done: "", failed: "" });
   const run = async (act: () => Promise<unknown>): Promise<boolean> => {
     setState({ isBusy: true, done: "", failed: "" });
@@ -22,13 +22,18 @@ export function useWork(onEnd: () => void): Work {
       setState({ isBusy: false, done: typeof said === "string" ? said : "", failed: "" });
       return true;
     } catch (thrown) {
-      setState({ isBusy: false, done: "", failed: wordsOf(thrown) });
+      setState({ isBusy: false, done: "", failed: failureWords(thrown) });
       return false;
     } finally {
       onEnd();
     }
   };
   return { ...state, run };
+}
+
+/** For actions that change something, whose outcome may be unknown. */
+export function useChanging(onEnd: () => void): Work {
+  return useWork(onEnd, (thrown) => (isUncertain(thrown) ? uncertainWords(thrown) : wordsOf(thrown)));
 }
 
 export interface FailureProps {

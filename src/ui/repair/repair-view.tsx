@@ -9,7 +9,7 @@ import { Card } from "../parts/card.tsx";
 import { Fact } from "../parts/fact.tsx";
 import { formatCount, formatPercent, sinceText } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";
-import { Failure, useWork } from "../parts/work.tsx";
+import { Failure, useChanging } from "../parts/work.tsx";
 import {
   AGES,
   type Cell,
@@ -137,7 +137,7 @@ interface CompareProps {
 }
 
 function CompareButton({ path, jobs, onStarted }: CompareProps) {
-  const work = useWork(onStarted);
+  const work = useChanging(onStarted);
   const running = jobs.find(({ state }) => state === "running");
   return (
     <span class="actions">

@@ -1,5 +1,5 @@
 /** What the dashboard writes of what it has read, in a real browser on a node alone: nothing of a value is lost on the way. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, afterEach, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -204,6 +204,67 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
       .getByText(/^(Resolved|Changed): /)
       .waitFor();
     expect(await (await addTea("notes")).text()).toBe(patched);
+  });
+
+  describe("after a lost response", () => {
+    let own: WatchedPage;
+    let sent: Record<string, string>[];
+    const ownPanel = () => own.page.getByRole("region", { name: "Key", exact: true });
+    const press = (name: string) => ownPanel().getByRole("button", { name, exact: true }).click();
+    const unknown = () => ownPanel().getByText("The outcome is unknown");
+
+    /** Increments a new counter from 1 to 2, and loses the response. */
+    async function changeUnheard(bucket: string, key: string): Promise<void> {
+      await fetch(node.key(bucket, key), { method: "PATCH", body: '{"increment":1}' });
+      own = await watchedPage(browser, [node.url]);
+      sent = [];
+      await own.page.route(/\/v1\/kv\//, async (route) => {
+        if (route.request().method() !== "PATCH" || sent.push(route.request().headers()) > 1)
+          return route.continue();
+        await route.fetch();
+        await route.abort();
+      });
+      await own.page.goto(`${node.url}/ui#/keys/${bucket}?key=${key}`);
+      await press("Change");
+      await ownPanel().getByLabel("Change", { exact: true }).fill('{"increment":1}');
+      await press("Change");
+      await unknown().waitFor();
+    }
+    async function changeAgain(key: string): Promise<string> {
+      await press("Change");
+      await ownPanel().getByText("Changed: ").waitFor();
+      return (await read(key)).value;
+    }
+    afterEach(() => own.close());
+
+    test("the unchanged draft counts once, also after a look at another key", async () => {
+      await changeUnheard("notes", "once");
+      expect(await unknown().innerText()).toContain("Send the unchanged draft again before");
+      for (const key of ["other", "once"]) {
+        await own.page.goto(`${node.url}/ui#/keys/notes?key=${key}`);
+        await ownPanel().getByRole("heading", { name: key }).waitFor();
+      }
+      expect(await changeAgain("once")).toBe("2");
+      expect(sent.map((headers) => headers["x-attempt"])).toEqual(["first", undefined]);
+    });
+
+    test("a changed draft is a new write", async () => {
+      await changeUnheard("notes", "other-draft");
+      await ownPanel().getByLabel("Change", { exact: true }).fill('{"increment":5}');
+      expect(await changeAgain("other-draft")).toBe("7");
+    });
+
+    test("the draft is a new write after nine minutes", async () => {
+      await changeUnheard("notes", "late");
+      await own.page.clock.setSystemTime(Date.now() + 9 * 60_000);
+      expect(await changeAgain("late")).toBe("3");
+    });
+
+    test("a cache is promised nothing", async () => {
+      await fetch(`${node.url}/v1/buckets/quick`, { method: "PUT", body: '{"cache":{}}' });
+      await changeUnheard("quick", "k");
+      expect(await unknown().innerText()).toContain("Check the value on this page");
+    });
   });
 
   test("New key asks for a name, and opens the editor of that key", async () => {
