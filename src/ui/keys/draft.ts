@@ -19,7 +19,7 @@ export interface Draft {
   readonly contentEncoding: string;
   /** One `name: value` per line. */
   readonly meta: string;
-  /** `60`, `5m`, `7d`, `keep`, or empty for the bucket's default. */
+  /** `60`, `5m`, `7d`, an RFC 3339 time, `keep`, `never`, or empty for the bucket's default. */
   readonly ttl: string;
 }
 
@@ -66,13 +66,19 @@ export function isMergeable(siblings: readonly Sibling[]): boolean {
   return values.length > 0 && values.every(isEditable);
 }
 
-/** All values in one text, and all metadata; the newest sibling stands first and gives the rest. */
+/** All values in one text, all metadata and the latest expiry; the newest sibling stands first and gives the rest. */
 export function mergedDraft(siblings: readonly Sibling[]): Draft {
   const values = siblings.filter(({ isDeleted }) => !isDeleted);
   const newest = values[0];
   if (newest === undefined) return NEW_DRAFT;
   const meta = new Map(values.toReversed().flatMap((value) => value.meta));
-  return { ...draftOf(newest), text: mergedText(values), meta: metaLines([...meta]) };
+  return { ...draftOf(newest), text: mergedText(values), meta: metaLines([...meta]), ttl: latestExpiry(values) };
+}
+
+/** An RFC 3339 time, or `never`. */
+function latestExpiry(values: readonly Sibling[]): string {
+  const latestMs = Math.max(...values.map(({ expiresAt }) => (expiresAt ? Date.parse(expiresAt) : Infinity)));
+  return latestMs === Infinity ? "never" : new Date(latestMs).toISOString();
 }
 
 /**
@@ -126,35 +132,24 @@ export function metaOf(lines: string): Sibling["meta"] {
 /** @throws Error where the text is not what its type says, or a line of metadata is none */
 export async function valueOfDraft(draft: Draft, context: string): Promise<NewValue> {
   checkText(draft);
-  const { contentEncoding, contentType, ttl } = draft;
+  const { contentEncoding, contentType } = draft;
+  const ttl = draft.ttl.trim();
   return {
     bytes: await encodeContent(utf8(draft.text), contentEncoding),
     contentType: contentType.trim(),
     contentEncoding,
     metadata: Object.fromEntries(metaOf(draft.meta)),
-    ttl: ttl.trim(),
+    ...(/^\d{4}-/.test(ttl) ? { expiresAt: ttl } : { ttl }),
     context,
   };
 }
 
-/**
- * Returns the sibling unchanged, to replace all versions that the context covers.
- *
- * @param siblings all of them, the newest first. Only `keep` can say that a value never expires,
- * and it means the newest one
- */
-export function valueOfSibling(
-  sibling: Sibling,
-  siblings: readonly Sibling[],
-  context: string,
-): NewValue {
+/** Returns the sibling unchanged, to replace all versions that the context covers. */
+export function valueOfSibling(sibling: Sibling, context: string): NewValue {
   if (sibling.unloaded !== undefined)
     throw new Error("Cannot keep the sibling: the page has not loaded its large value");
   const { bytes, contentType, contentEncoding, meta, expiresAt } = sibling;
-  const newest = siblings.find(({ isDeleted }) => !isDeleted);
   const metadata = Object.fromEntries(meta);
-  // `keep` would give a sibling that has expired meanwhile the expiry of another one.
-  const isEndless = expiresAt === undefined && newest?.expiresAt === undefined;
-  const end = isEndless ? { ttl: "keep" } : { expiresAt };
+  const end = expiresAt === undefined ? { ttl: "never" } : { expiresAt };
   return { bytes, contentType, contentEncoding, metadata, context, ...end };
 }

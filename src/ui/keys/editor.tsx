@@ -47,7 +47,7 @@ function ValueEditor(props: EditorProps): preact.JSX.Element {
           TTL
           <input
             value={draft.ttl}
-            placeholder="bucket default; 60s, 5m, 7d, keep"
+            placeholder="bucket default; 60s, 5m, 7d, keep, never"
             onInput={({ currentTarget }) => change({ ttl: currentTarget.value })}
           />
         </label>

@@ -52,9 +52,10 @@ function editingOf(base: Version, title: string, initial: Draft, hint = ""): Edi
 function mergeEditing(base: Version, siblings: readonly Sibling[]): Editing {
   const draft = mergedDraft(siblings);
   const title = "Merge the siblings";
-  if (!hasCrdt(siblings)) return editingOf(base, title, draft, MERGE_HINT);
+  const hint = `${MERGE_HINT} Its expiry is the latest of theirs: ${draft.ttl}.`;
+  if (!hasCrdt(siblings)) return editingOf(base, title, draft, hint);
   const change = { ...NEW_DRAFT, text: replacementOf(draft.text) };
-  return { ...editingOf(base, title, change, MERGE_HINT), kind: "change" };
+  return { ...editingOf(base, title, change, hint), kind: "change" };
 }
 
 function firstEditing({ isNew, reading }: KeyContentProps): Editing | undefined {

@@ -57,7 +57,7 @@ export function writesOf({ stored, writeLevel, isCache, work }: Writer) {
     return write("Resolved", () =>
       hasCrdt(siblings)
         ? stored.patch(replacementOf(textOf(sibling)), found, writeLevel)
-        : stored.put({ ...valueOfSibling(sibling, siblings, context), ...stored.conditionOn(found) }, writeLevel),
+        : stored.put({ ...valueOfSibling(sibling, context), ...stored.conditionOn(found) }, writeLevel),
     );
   };
   return { keep, save, remove };

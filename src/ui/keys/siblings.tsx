@@ -41,7 +41,7 @@ export function Siblings({
         <strong>{siblings.length} siblings.</strong> They were written concurrently. Keep one, or
         merge them.
         {hasCrdt(siblings) &&
-          " One is a CRDT, so the result is stored as a CRDT, without metadata."}
+          " One is a CRDT, so the result is stored as a CRDT, without metadata and with the latest expiry."}
         {siblings.some(({ unloaded }) => unloaded) &&
           " To keep a large value, download it and write it again with the context below."}
       </p>

@@ -107,12 +107,14 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
       expect(await read(key)).toEqual({ ...newest, value: "tea" });
     });
 
-    test("Keep all keeps type, encoding and end of the newest, and the metadata of all", async () => {
+    test("Keep all keeps type and encoding of the newest, the latest end, and the metadata of all", async () => {
       const key = `merged-${isGzip}`;
-      await store(key, { value: "tea\nsugar", meta: { owner: "bob", from: "phone" } });
+      const expiresAt = inHours(5);
+      await store(key, { value: "tea\nsugar", expiresAt, meta: { owner: "bob", from: "phone" } });
       await store(key, newest);
       await open(key);
       await click("Keep all, merged in an editor");
+      expect(await panel().getByLabel("TTL").inputValue()).toBe(expiresAt);
       await click("Save");
       await panel().getByText("Saved: ").waitFor();
       const { value, ...rest } = await read(key);
@@ -120,6 +122,7 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
       expect(rest).toEqual({
         ...newest,
         value: undefined,
+        expiresAt,
         meta: { owner: "ann", from: "phone" },
       } as never);
     });
@@ -164,6 +167,21 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     await panel().getByText("Saved: ").waitFor();
     const saved = await read(key);
     expect([saved.type, JSON.parse(saved.value)]).toEqual([type, all]);
+  });
+
+  test.each(["Keep B", "Keep all, merged in an editor"])("%s keeps a permanent sibling so", async (button) => {
+    const key = `permanent-${button.length}`;
+    await fetch(node.key("notes", key), { method: "PUT", headers: { "X-TTL": "never" }, body: "tea" });
+    await store(key, { value: "sugar" });
+    await open(key);
+    await click(button);
+    if (button.includes("editor")) {
+      await panel().getByText("the latest of theirs: never").waitFor();
+      await click("Save");
+    }
+    await panel().getByText(/^(Resolved|Saved): /).waitFor();
+    const { value, expiresAt } = await read(key);
+    expect([value.includes("tea"), expiresAt]).toEqual([true, undefined]);
   });
 
   test("a value that many change is changed by a part at a time", async () => {
