@@ -14,6 +14,8 @@ export interface View {
   /** `#/id`; empty for the one that is shown first. */
   readonly id: string;
   readonly title: string;
+  /** Only a token with the role `admin` can load it. */
+  readonly isForAdmins?: boolean;
   readonly Page: ComponentType<{ readonly place: Place }>;
 }
 
@@ -24,6 +26,6 @@ export const VIEWS: readonly View[] = [
   { id: "keys", title: "Keys", Page: KeysView },
   { id: "conflicts", title: "Conflicts", Page: ConflictsView },
   { id: "layout", title: "Layout", Page: LayoutView },
-  { id: "repair", title: "Repair", Page: RepairView },
-  { id: "hints", title: "Hints", Page: HintsView },
+  { id: "repair", title: "Repair", Page: RepairView, isForAdmins: true },
+  { id: "hints", title: "Hints", Page: HintsView, isForAdmins: true },
 ];

@@ -58,6 +58,7 @@ function Scan({ only }: { readonly only: string }): preact.JSX.Element {
   const from = before?.next === undefined ? "start" : Object.values(before.next).join(" ");
   const found = useLoaded(`conflicts from ${from}`, (signal) => look(before, signal, only));
   const looked = found.value ?? before;
+  const hasSample = session.may("write") && session.holder?.scopes === undefined;
   const lookAgain = (): void => {
     setBefore(undefined);
     found.again();
@@ -79,7 +80,7 @@ function Scan({ only }: { readonly only: string }): preact.JSX.Element {
           </Button>
         </div>
       </section>
-      {looked !== undefined && only === "" && session.holder?.scopes === undefined && (
+      {looked !== undefined && only === "" && hasSample && (
         <SampleCarts isThere={looked.buckets.includes(SAMPLE.bucket)} onChanged={lookAgain} />
       )}
     </>

@@ -5,6 +5,7 @@ import { hashOf } from "../keys/keys-place.ts";
 import { Button, type ButtonProps } from "../parts/button.tsx";
 import { useLoaded } from "../parts/loaded.ts";
 import { Failure, useChanging } from "../parts/work.tsx";
+import { session } from "../session/session.ts";
 import { SAMPLE, clash, merge, readSample, remove } from "./sample.ts";
 
 export interface SampleCartsProps {
@@ -44,7 +45,7 @@ export function SampleCarts({ isThere, onChanged }: SampleCartsProps): preact.JS
         {carts.length === 0 && button("Create a sample conflict", clash, "primary")}
         {carts.length === 1 && button("Create another conflict", clash)}
         {carts.length > 1 && button("Merge the carts", merge, "primary")}
-        {carts.length > 0 && button("Remove the sample bucket", remove)}
+        {carts.length > 0 && session.may("admin") && button("Remove the sample bucket", remove)}
         {carts.length > 0 && (
           <a class="button" href={hashOf(SAMPLE)}>
             See the key

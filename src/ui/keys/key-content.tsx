@@ -36,6 +36,8 @@ export interface KeyContentProps extends Writer {
   readonly reading: KeyReading;
   /** An absent key starts in the editor. */
   readonly isNew: boolean;
+  /** "" if the key can be written. */
+  readonly whyReadOnly: string;
   readonly onReload: () => void;
 }
 
@@ -64,8 +66,10 @@ function firstEditing({ isNew, reading }: KeyContentProps): Editing | undefined 
 }
 
 export function KeyContent(props: KeyContentProps): preact.JSX.Element {
-  const { stored, reading, work, onReload } = props;
-  const [editing, setEditing] = useEditing(stored.path, firstEditing(props));
+  const { stored, reading, whyReadOnly, work, onReload } = props;
+  const [kept, setEditing] = useEditing(stored.path, firstEditing(props));
+  const mayWrite = whyReadOnly === "";
+  const editing = mayWrite ? kept : undefined;
   const [deleting, setDeleting] = useState<Version>();
   const siblings = reading.kind === "found" ? reading.siblings : [];
   const { isBusy, failed, done } = work;
@@ -76,8 +80,9 @@ export function KeyContent(props: KeyContentProps): preact.JSX.Element {
   return (
     <>
       {editing === undefined && <Failure words={failed} />}
+      <Taken {...props} />
       <Reading
-        reading={reading}
+        {...{ reading, mayWrite }}
         isBusy={isBusy || editing !== undefined}
         fileName={fileNameOf(stored.key)}
         onKeep={(sibling) => reading.kind === "found" && void keep(sibling, reading)}
@@ -88,7 +93,7 @@ export function KeyContent(props: KeyContentProps): preact.JSX.Element {
       </div>
       {editing === undefined ? (
         <Actions
-          {...{ reading, isBusy, onReload }}
+          {...{ reading, isBusy, whyReadOnly, onReload }}
           onEdit={setEditing}
           onDelete={() => setDeleting(reading)}
         />
@@ -111,6 +116,13 @@ export function KeyContent(props: KeyContentProps): preact.JSX.Element {
       )}
     </>
   );
+}
+
+/** Says that "New key" has opened an existing one, until that is written. */
+function Taken({ isNew, reading }: KeyContentProps): preact.JSX.Element | null {
+  const [first] = useState<Version>(reading);
+  if (!isNew || first.kind === "absent" || !isSameVersion(first, reading)) return null;
+  return <p class="notice is-warn">This key exists already, so no new one was created.</p>;
 }
 
 interface OutdatedProps {
@@ -153,14 +165,14 @@ function ConfirmDelete({ stored, onAnswer }: ConfirmDeleteProps): preact.JSX.Ele
   );
 }
 
-interface ReadingProps extends Pick<SiblingsProps, "fileName" | "isBusy" | "onKeep" | "onMerge"> {
+interface ReadingProps extends Omit<SiblingsProps, "siblings" | "nowMs"> {
   readonly reading: KeyReading;
 }
 
 const onlyValue = (reading: KeyReading): Sibling | undefined =>
   reading.kind === "found" && reading.siblings.length === 1 ? reading.siblings[0] : undefined;
 
-function Reading({ reading, fileName, isBusy, onKeep, onMerge }: ReadingProps): preact.JSX.Element {
+function Reading({ reading, ...others }: ReadingProps): preact.JSX.Element {
   const nowMs = Date.now();
   if (reading.kind === "absent")
     return (
@@ -179,7 +191,7 @@ function Reading({ reading, fileName, isBusy, onKeep, onMerge }: ReadingProps): 
   if (only === undefined)
     return (
       <>
-        <Siblings siblings={reading.siblings} {...{ fileName, nowMs, isBusy, onKeep, onMerge }} />
+        <Siblings siblings={reading.siblings} nowMs={nowMs} {...others} />
         <dl class="key-facts">
           <ReadingFacts reading={reading} />
         </dl>
@@ -187,7 +199,7 @@ function Reading({ reading, fileName, isBusy, onKeep, onMerge }: ReadingProps): 
     );
   return (
     <>
-      <SiblingValue sibling={only} fileName={fileName} label="Value" />
+      <SiblingValue sibling={only} fileName={others.fileName} label="Value" />
       <ValueFacts sibling={only} nowMs={nowMs}>
         <ReadingFacts reading={reading} />
       </ValueFacts>
@@ -214,18 +226,30 @@ function ReadingFacts({ reading }: { readonly reading: Found }): preact.JSX.Elem
   );
 }
 
-interface ActionsProps extends Pick<KeyContentProps, "reading" | "onReload"> {
+interface ActionsProps extends Pick<KeyContentProps, "reading" | "whyReadOnly" | "onReload"> {
   readonly isBusy: boolean;
   readonly onEdit: (editing: Editing) => void;
   readonly onDelete: () => void;
 }
 
 function Actions(props: ActionsProps): preact.JSX.Element {
-  const { reading, isBusy, onEdit, onDelete, onReload } = props;
+  const { reading, isBusy, whyReadOnly, onEdit, onDelete, onReload } = props;
   const edit = (title: string, initial: Draft): void => onEdit(editingOf(reading, title, initial));
   const change = (): void =>
     onEdit({ ...editingOf(reading, "Change the value", NEW_DRAFT, CHANGE_HINT), kind: "change" });
   const only = onlyValue(reading);
+  const reload = (
+    <Button kind="quiet" disabled={isBusy} onClick={onReload}>
+      Read again
+    </Button>
+  );
+  if (whyReadOnly !== "")
+    return (
+      <div class="actions">
+        {reload}
+        <span class="soft">{whyReadOnly}</span>
+      </div>
+    );
   return (
     <div class="actions">
       {only?.isMerged === true && (
@@ -248,9 +272,7 @@ function Actions(props: ActionsProps): preact.JSX.Element {
           Delete
         </Button>
       )}
-      <Button kind="quiet" disabled={isBusy} onClick={onReload}>
-        Read again
-      </Button>
+      {reload}
     </div>
   );
 }

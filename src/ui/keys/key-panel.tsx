@@ -19,13 +19,15 @@ export interface KeyPanelProps {
   readonly writeLevel: Level;
   readonly isNew: boolean;
   readonly isCache: boolean;
+  /** "" if the key can be written. */
+  readonly whyReadOnly: string;
   readonly onClose: () => void;
   /** Something was written, so a list may be old. */
   readonly onChanged: () => void;
 }
 
 export function KeyPanel(props: KeyPanelProps): preact.JSX.Element {
-  const { stored, readLevel, writeLevel, isNew, isCache, onClose, onChanged } = props;
+  const { stored, readLevel, writeLevel, isNew, isCache, whyReadOnly, onClose, onChanged } = props;
   const heading = useRef<HTMLHeadingElement>(null);
   const { path } = stored;
   useEffect(() => {
@@ -56,7 +58,7 @@ export function KeyPanel(props: KeyPanelProps): preact.JSX.Element {
       {reading.value === undefined && reading.error === "" && <p class="soft">Reading…</p>}
       {reading.value !== undefined && (
         <KeyContent
-          {...{ stored, writeLevel, isNew, isCache, work }}
+          {...{ stored, writeLevel, isNew, isCache, whyReadOnly, work }}
           reading={reading.value}
           onReload={reading.again}
         />

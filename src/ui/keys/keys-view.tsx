@@ -31,7 +31,8 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
   const [readLevel, setReadLevel] = useState<Level>("");
   const [writeLevel, setWriteLevel] = useState<Level>("");
   const buckets = useLoaded(`buckets ${at.bucket}`, bucketsThere);
-  const isCache = !!buckets.value?.find(({ name }) => name === at.bucket)?.cache;
+  const facts = buckets.value?.find(({ name }) => name === at.bucket);
+  const isCache = !!facts?.cache;
   // A cache refuses listings, so the list waits until the kind of the bucket is known.
   const isKindPending = buckets.value === undefined && buckets.error === "";
   const listed = isCache || isKindPending ? { ...at, bucket: "" } : at;
@@ -48,7 +49,7 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
     <div class="keys">
       <div class="keys-head">
         <h1>Keys</h1>
-        <NewKey at={at} />
+        {session.may("write") && <NewKey at={at} />}
       </div>
       <Scopes />
       <KeySearch
@@ -61,10 +62,11 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
         <Listing {...{ at, pages, openId, isCache }} error={buckets.error} />
         {at.key !== undefined && BUCKET_NAME.test(at.bucket) && (
           <KeyPanel
-            key={`${at.bucket}/${openId}`}
+            key={`${at.bucket}/${openId}/${at.isNew}`}
             stored={new KeyOfBucket(at.bucket, at.key)}
             {...{ readLevel, writeLevel, isCache }}
             isNew={at.isNew}
+            whyReadOnly={whyReadOnly(facts)}
             onClose={close}
             onChanged={pages.again}
           />
@@ -73,6 +75,11 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
       <HotKeys />
     </div>
   );
+}
+
+function whyReadOnly(facts: BucketFacts | undefined): string {
+  if (!session.may("write")) return 'This token lacks the role "write".';
+  return facts?.readOnly === true ? "This bucket is read-only." : "";
 }
 
 /**

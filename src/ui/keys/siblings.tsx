@@ -19,6 +19,7 @@ export interface SiblingsProps {
   readonly fileName: string;
   readonly nowMs: number;
   readonly isBusy: boolean;
+  readonly mayWrite: boolean;
   readonly onKeep: (sibling: Sibling) => void;
   readonly onMerge: () => void;
 }
@@ -27,23 +28,13 @@ export interface SiblingsProps {
 export const letterOf = (index: number): string =>
   index < 26 ? String.fromCharCode(65 + index) : String(index + 1);
 
-export function Siblings({
-  siblings,
-  fileName,
-  nowMs,
-  isBusy,
-  onKeep,
-  onMerge,
-}: SiblingsProps): preact.JSX.Element {
+export function Siblings(props: SiblingsProps): preact.JSX.Element {
+  const { siblings, fileName, nowMs, isBusy, mayWrite, onKeep } = props;
   return (
     <section aria-label="Siblings" class="siblings">
       <p class="notice is-warn">
-        <strong>{siblings.length} siblings.</strong> They were written concurrently. Keep one, or
-        merge them.
-        {hasCrdt(siblings) &&
-          " One is a CRDT, so the result is stored as a CRDT, without metadata and with the latest expiry."}
-        {siblings.some(({ unloaded }) => unloaded) &&
-          " To keep a large value, download it and write it again with the context below."}
+        <strong>{siblings.length} siblings.</strong> They were written concurrently.
+        {mayWrite && adviceOn(siblings)}
       </p>
       <div class="sibling-columns">
         {siblings.map((sibling, index) => (
@@ -53,13 +44,13 @@ export function Siblings({
                 {letterOf(index)}
                 {index === 0 && <span class="soft"> newest</span>}
               </h3>
-              <Button
+              {mayWrite && (<Button
                 kind="primary"
                 disabled={isBusy || sibling.unloaded !== undefined}
                 onClick={() => onKeep(sibling)}
               >
                 {sibling.isDeleted ? "Keep deleted" : `Keep ${letterOf(index)}`}
-              </Button>
+              </Button>)}
             </header>
             {sibling.isDeleted ? (
               <p class="notice">Deleted.</p>
@@ -74,6 +65,22 @@ export function Siblings({
         ))}
       </div>
       <Differences siblings={siblings} />
+      {mayWrite && <Merge {...props} />}
+    </section>
+  );
+}
+
+function adviceOn(siblings: readonly Sibling[]): string {
+  let advice = " Keep one, or merge them.";
+  if (hasCrdt(siblings))
+    advice += " One is a CRDT, so the result is stored as a CRDT, without metadata and with the latest expiry.";
+  if (siblings.some(({ unloaded }) => unloaded))
+    advice += " To keep a large value, download it and write it again with the context below.";
+  return advice;
+}
+
+function Merge({ siblings, isBusy, onMerge }: SiblingsProps): preact.JSX.Element {
+  return (
       <div class="actions">
         <Button disabled={isBusy || !isMergeable(siblings)} onClick={onMerge}>
           Keep all, merged in an editor
@@ -82,7 +89,6 @@ export function Siblings({
           <span class="soft">Only short text values can be merged here.</span>
         )}
       </div>
-    </section>
   );
 }
 

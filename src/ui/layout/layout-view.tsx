@@ -14,6 +14,7 @@ import { Confirm } from "../parts/dialog.tsx";
 import { counted, listed } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";
 import { Failure, type Work, useChanging } from "../parts/work.tsx";
+import { session } from "../session/session.ts";
 import { wordsOfAdvice } from "./advice.ts";
 import { ChangeForm, type Trial, subjectOf } from "./change-form.tsx";
 import { Preview } from "./preview.tsx";
@@ -52,7 +53,7 @@ export function LayoutView() {
       {layout.change !== null && <Change change={layout.change} />}
       {/* The key closes a question about changes that are no longer the staged ones. */}
       <Staged key={subjectOf(undefined, layout)} layout={layout} run={run} />
-      <Card title="Stage a change">
+      {session.may("admin") ? (<Card title="Stage a change">
         <ChangeForm
           layout={layout}
           names={names}
@@ -70,7 +71,7 @@ export function LayoutView() {
             })
           }
         />
-      </Card>
+      </Card>) : (<p class="soft">Changes need a token with the role "admin".</p>)}
     </>
   );
 }
@@ -111,7 +112,7 @@ function Staged({ layout, run }: StagedProps) {
     <Card
       title={`Staged, as version ${version}`}
       beside={
-        <span class="actions">
+        session.may("admin") && <span class="actions">
           <Button onClick={() => setAsked("revert")}>Drop</Button>
           <Button kind="primary" onClick={() => setAsked("apply")}>
             Apply

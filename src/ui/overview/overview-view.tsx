@@ -139,6 +139,7 @@ function KeyFacts({ estimate }: { readonly estimate: number }) {
     );
   const { keyCount, conflicts } = value;
   const isAll = isComplete(value);
+  const found = formatCount(conflicts.length);
   return (
     <>
       <Fact
@@ -147,8 +148,8 @@ function KeyFacts({ estimate }: { readonly estimate: number }) {
       />
       <Fact
         name="Conflicts"
-        value={formatCount(conflicts.length)}
-        unit={isAll ? "" : `in ${formatCount(keyCount)} keys`}
+        value={isAll ? found : conflicts.length === 0 ? "?" : `≥ ${found}`}
+        unit={isAll ? "" : `${found} in ${formatCount(keyCount)} keys, the rest not scanned`}
         href="#/conflicts"
       />
     </>

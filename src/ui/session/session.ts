@@ -20,6 +20,11 @@ class Session {
   reason = "";
   readonly #listeners = new Set<() => void>();
 
+  /** True also if the roles are not known, as without tokens. */
+  may(role: "write" | "admin"): boolean {
+    return this.holder?.roles?.some((held) => held === role || held === "admin") ?? true;
+  }
+
   listen(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

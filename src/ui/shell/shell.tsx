@@ -62,6 +62,8 @@ const NAME_DEFAULT = "hutch";
 
 function Header({ current }: { readonly current: string }) {
   const { sample } = useLive();
+  const isAdmin = useSession().may("admin");
+  const offered = VIEWS.filter(({ isForAdmins }) => isAdmin || !isForAdmins);
   return (
     <header class="header">
       <a class="brand" href="#/">
@@ -73,7 +75,7 @@ function Header({ current }: { readonly current: string }) {
         <span class="visually-hidden">overview</span>
       </a>
       <nav class="nav" aria-label="Views">
-        {VIEWS.map(({ id, title }) => (
+        {offered.map(({ id, title }) => (
           <a key={id} href={`#/${id}`} {...(id === current && { "aria-current": "page" as const })}>
             {title}
           </a>

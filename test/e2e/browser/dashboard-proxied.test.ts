@@ -36,6 +36,7 @@ setDefaultTimeout(120_000);
 const TOKENS = {
   ops: ["--role", "admin"],
   shop: ["--role", "read,write", "--bucket", "shop", "--prefix", "eu/"],
+  viewer: ["--role", "read"],
   sensor: ["--role", "write"],
   leaver: ["--role", "read,write"],
 } as const;
@@ -319,6 +320,27 @@ describeUnless(noBrowser ?? lacking("nginx"))("the dashboard over TLS behind a p
     await open("#/keys/ordinary?key=salary");
     await click("Edit");
     expect(await editor().inputValue()).toBe("secret");
+  });
+
+  test("a token that only reads is offered no change", async () => {
+    await store("ordinary/notice", "closed");
+    await askJson("PUT", "/v1/buckets/forked", { blindPut: "sibling" });
+    for (const value of ["tea", "honey"]) await store("forked/k", value);
+    const changes = /^(New key|Edit|Delete|Keep|Write a value|Create a|Stage|Preview)/;
+    await open("#/keys", "viewer");
+    for (const [hash, shown] of [
+      ["#/keys/ordinary?key=notice", "closed"],
+      ["#/keys/ordinary?key=none&new=1", "There is no such key."],
+      ["#/keys/forked?key=k", "2 siblings."],
+      ["#/conflicts", "All keys were scanned"],
+      ["#/layout", 'Changes need a token with the role "admin"'],
+    ] as const) {
+      await go(hash);
+      await page.getByText(shown).first().waitFor();
+      expect(await page.getByRole("button", { name: changes }).allInnerTexts(), hash).toEqual([]);
+      expect(await page.locator(".editor").count()).toBe(0);
+    }
+    expect(await page.getByRole("link", { name: /^(Repair|Hints)$/ }).count()).toBe(0);
   });
 
   test("a revoked token signs the user out, and the draft is there for the next one", async () => {

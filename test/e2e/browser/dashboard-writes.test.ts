@@ -296,6 +296,37 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     await click("Save");
     await panel().getByText("Saved: ").waitFor();
     expect((await read("fresh/one")).value).toBe("tea");
+    expect(await panel().getByText("exists already").count()).toBe(0);
+  });
+
+  test("New key says that the key exists, also if it is open", async () => {
+    await store("taken", { value: "tea" });
+    await open("taken");
+    await page.getByRole("button", { name: "New key" }).click();
+    await page.getByLabel("Name of the key").fill("taken");
+    await page.keyboard.press("Enter");
+    await panel().getByText("This key exists already").waitFor();
+  });
+
+  test("a read-only bucket is offered no edit", async () => {
+    await fetch(node.key("frozen", "k"), { method: "PUT", body: "tea" });
+    await fetch(`${node.url}/v1/buckets/frozen`, { method: "PUT", body: '{"readOnly":true}' });
+    await page.goto(`${node.url}/ui#/keys/frozen?key=k`);
+    await panel().getByText("This bucket is read-only.").waitFor();
+    expect(await panel().getByRole("button", { name: /^(Edit|Delete)$/ }).count()).toBe(0);
+  });
+
+  test("the overview does not count 0 conflicts after a scan that has stopped early", async () => {
+    const own = await watchedPage(browser, [node.url]);
+    let count = 0;
+    await own.page.route(/\/v1\/kv\//, (route) => {
+      const keys = [{ key: `k${count++}`, size: 1, siblings: 1 }];
+      return route.fulfill({ json: { keys, cursor: `c${count}`, complete: false, partial: false } });
+    });
+    await own.page.goto(`${node.url}/ui`);
+    const fact = own.page.locator(".fact", { hasText: "Conflicts" });
+    await fact.getByText("? 0 in 40 keys, the rest not scanned").waitFor();
+    await own.close();
   });
 
   test("the overview shows the estimate of the keys during its scan, and names a full bucket", async () => {
