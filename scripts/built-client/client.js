@@ -70,6 +70,246 @@ function messageOf(thrown) {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
+// src/base/machine/this-machine.ts
+function isLoopback(host) {
+  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
+}
+function isEverywhere(host) {
+  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
+}
+function pastProxy(url) {
+  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
+  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
+}
+var HERE = { proxy: false };
+var ELSEWHERE = {};
+
+// src/base/collections/recent-reads.ts
+var RECENT_BYTES_MAX = 16 * 1024 * 1024;
+var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
+var REFRESH_SHARE = 0.75;
+var ENTRY_BYTES = 1024;
+var RECENT_BYTES_MIN = ENTRY_BYTES + RECENT_RESULT_BYTES_MAX;
+var LEVELS_MAX = 16;
+
+class Age {
+  #clock;
+  #monoMs;
+  #wallMs;
+  constructor(clock) {
+    this.#clock = clock;
+    this.#monoMs = clock.monoMs();
+    this.#wallMs = clock.wallMs();
+  }
+  get ms() {
+    return Math.max(this.#clock.monoMs() - this.#monoMs, this.#clock.wallMs() - this.#wallMs);
+  }
+  add(ms) {
+    this.#monoMs -= ms;
+    this.#wallMs -= ms;
+  }
+}
+
+class RecentReads {
+  #clock;
+  #sourceShare;
+  #newMap;
+  #entries;
+  #levels;
+  #writtenMs = -Infinity;
+  constructor(clock, sourceShare, newMap) {
+    this.#newMap = newMap;
+    this.#clock = clock;
+    this.#sourceShare = sourceShare;
+    this.#reset();
+  }
+  get isUsed() {
+    return this.#levels.length > 0;
+  }
+  read(key, level, boundMs, timeoutMs, load) {
+    const name = `${level} ${key}`;
+    const entry = this.#entries.get(name) ?? this.#add(name, level);
+    const { recent, loading } = entry;
+    const loadAnew = () => this.#load(name, entry, boundMs, timeoutMs, load);
+    const ageMs = recent?.age.ms ?? Infinity;
+    if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
+      if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
+        recent.isRefreshed = true;
+        loadAnew();
+      }
+      return recent;
+    }
+    if (loading === undefined || loading.timeoutMs !== timeoutMs || loading.age.ms > boundMs)
+      return loadAnew();
+    return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
+  }
+  async readAlone(boundMs, load) {
+    return (await load(this.#allowedMs(boundMs, this.#writtenMs))).result;
+  }
+  #allowedMs(boundMs, writtenMs) {
+    const sinceWriteMs = this.#clock.monoMs() - writtenMs;
+    return Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
+  }
+  written(key) {
+    this.#writtenMs = this.#clock.monoMs();
+    if (key === undefined)
+      this.#reset();
+    for (const level of this.#levels)
+      this.#entries.delete(`${level} ${key}`);
+  }
+  #reset() {
+    this.#entries = this.#newMap();
+    this.#levels = [];
+  }
+  #add(name, level) {
+    if (!this.#levels.includes(level)) {
+      if (this.#levels.length >= LEVELS_MAX)
+        this.#reset();
+      this.#levels.push(level);
+    }
+    const entry = { notBeforeMs: this.#writtenMs };
+    this.#entries.set(name, entry, ENTRY_BYTES);
+    return entry;
+  }
+  #load(name, entry, boundMs, timeoutMs, load) {
+    const allowedMs = this.#allowedMs(boundMs, entry.notBeforeMs);
+    const age = new Age(this.#clock);
+    age.add(allowedMs);
+    const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
+      const addedMs = Math.min(ageMs, allowedMs);
+      age.add(addedMs - allowedMs);
+      const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
+      const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
+      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
+        entry.recent = loaded;
+        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
+      }
+      return loaded;
+    });
+    const loading = entry.loading = { age, timeoutMs, recent };
+    const end = () => {
+      if (entry.loading === loading)
+        entry.loading = undefined;
+    };
+    recent.then(end, end);
+    return recent;
+  }
+}
+
+// src/client/platform/next-render.ts
+function isEdgeRuntime() {
+  return "EdgeRuntime" in globalThis;
+}
+function renders() {
+  const world = globalThis;
+  return world.fetch?.__nextGetStaticStore?.();
+}
+function isDynamicByFetch() {
+  const render = renders()?.getStore();
+  return !!render?.cacheComponentsEnabled || !!render?.fetchCache?.endsWith("no-store");
+}
+function pastNextCache({ headers }, newId) {
+  if (renders()?.getStore() === undefined)
+    return;
+  return { headers: { ...headers, "X-Nonce": newId() }, next: { internal: !isDynamicByFetch() } };
+}
+function outsideRender(work) {
+  const storage = renders();
+  return storage?.getStore() === undefined ? work() : storage.run(undefined, work);
+}
+function endsPrerender(thrown) {
+  const { digest } = Object(thrown);
+  return digest === "DYNAMIC_SERVER_USAGE" || digest === "HANGING_PROMISE_REJECTION";
+}
+
+class RenderAwareReads extends RecentReads {
+  read(key, level, boundMs, timeoutMs, load) {
+    if (isDynamicByFetch())
+      return super.read(key, level, 0, NaN, load);
+    return super.read(key, level, boundMs, timeoutMs, load);
+  }
+}
+
+// src/client/platform/web-platform.ts
+var KEY_WORDS = 4;
+var WARNINGS_MAX = 16;
+var IS_WORKERD = "WebSocketPair" in globalThis;
+var webPlatform = {
+  send: (url, request) => fetch(url, { ...request, ...pastProxy(url), ...pastNextCache(request, newIdempotencyKey) }),
+  sendWhole: isBrowser() ? sendAndTell : undefined,
+  mayResend,
+  fetchLimit: fetchLimitOf(),
+  atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
+  warn,
+  nowMs: () => performance.now(),
+  wallMs: () => outsideRender(Date.now),
+  random: () => outsideRender(Math.random),
+  randomBytes: (count) => outsideRender(() => crypto.getRandomValues(new Uint8Array(count))),
+  alarm: (ms, ring) => {
+    const timer = setTimeout(ring, ms);
+    return () => clearTimeout(timer);
+  },
+  newIdempotencyKey
+};
+function mayResend({ method, keepalive }) {
+  if ("Deno" in globalThis)
+    return true;
+  const isBun = globalThis.process?.versions?.bun !== undefined;
+  return isBun && keepalive !== false && (method === "PUT" || method === "DELETE");
+}
+function fetchLimitOf() {
+  if (isBrowser())
+    return { count: 6, name: "HTTP/1.1", isPerNode: true };
+  const { process: runtime } = globalThis;
+  if (runtime?.versions?.bun === undefined)
+    return;
+  const name = "BUN_CONFIG_MAX_HTTP_REQUESTS";
+  return { count: Number(runtime.env[name]) || 256, name, isPerNode: false };
+}
+function endOfTurn() {
+  const { setImmediate: schedule = queueMicrotask } = globalThis;
+  return (run) => void (isEdgeRuntime() ? queueMicrotask : schedule)(run);
+}
+var warnings = new Set;
+function warn(message) {
+  if (warnings.has(message) || warnings.size >= WARNINGS_MAX)
+    return;
+  warnings.add(message);
+  console.warn(`hutch: ${message}`);
+}
+function isBrowser() {
+  const { navigator, XMLHttpRequest } = globalThis;
+  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
+}
+function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
+  const request = new globalThis.XMLHttpRequest;
+  onSent(0);
+  const answered = new Promise((resolve, reject) => {
+    request.open(method, url);
+    for (const [name, value] of Object.entries(headers))
+      request.setRequestHeader(name, value);
+    request.upload.onprogress = ({ loaded }) => onSent(loaded);
+    request.onload = resolve;
+    request.onerror = () => reject(new TypeError("the connection failed"));
+    signal?.addEventListener("abort", () => {
+      request.abort();
+      reject(signal.reason);
+    });
+    request.send(body);
+  });
+  return answered.then(() => answerOf(request));
+}
+function answerOf(request) {
+  const { status, response } = request;
+  const headers = new Headers;
+  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
+    headers.append(name, value);
+  return new Response(status === 204 ? null : response, { status, headers });
+}
+function newIdempotencyKey() {
+  return outsideRender(() => crypto.getRandomValues(new Uint32Array(KEY_WORDS))).join("_");
+}
+
 // src/base/text/repeat-advice.ts
 var REPEAT_ADVICE = "; repeat the same call with { idempotencyKey: error.idempotencyKey }, " + "at most nine minutes after the first call";
 function withoutAdvice(thrown) {
@@ -171,12 +411,18 @@ async function decodeContent(value, contentEncoding = "") {
   }
 }
 function expectDecoded(start, contentEncoding) {
-  if (contentEncoding === null || formatOf(contentEncoding) !== "zstd")
+  if (contentEncoding === null)
     return;
+  const isLeft = IS_WORKERD ? hasCompression(contentEncoding) && !/^(?:gzip|br)$/.test(contentEncoding) : formatOf(contentEncoding) === "zstd" && isZstdFrame(start) && !canEncode("zstd");
+  if (isLeft)
+    throw new ValueError(`Cannot read the value: it is stored as "${contentEncoding}", which this runtime does not decode; store it ` + "as gzip, or use Node 24 or Bun");
+}
+function isZstdFrame(start) {
   const magic = start.subarray(0, 4).reduceRight((sum, byte) => 256 * sum + byte, 0);
-  const isFrame = magic === 4247762216 || magic >>> 4 === 25481893;
-  if (isFrame && !canEncode("zstd"))
-    throw new ValueError('Cannot read the value: it is stored as "zstd", which this runtime does not decode; store it as gzip, or use ' + "Node 24 or Bun");
+  return magic === 4247762216 || magic >>> 4 === 25481893;
+}
+function hasCompression(contentEncoding) {
+  return contentEncoding.split(",").some((name) => formatOf(name.trim()) !== undefined);
 }
 function formatOf(contentEncoding) {
   const name = contentEncoding.toLowerCase();
@@ -492,15 +738,30 @@ function lossRemedy(value) {
     return "await it first";
   if (Symbol.asyncIterator in value && (("pipe" in value) || JSON.stringify(value) === "{}"))
     return "use upload() for a stream";
+  if (hasOnlyHiddenState(value))
+    return "give its class a toJSON(), or convert it to a plain object";
   if (/^(?:Object|Array)$/.test(classOf(value)) || JSON.stringify(value) !== "{}")
     return "";
   return OPAQUE_BYTES.test(classOf(value)) ? "use the codec bytes()" : "convert it to an object or an array";
 }
+function hasOnlyHiddenState(value) {
+  if (classOf(value) !== "Object" || Object.keys(value).length > 0)
+    return false;
+  let prototype = Object.getPrototypeOf(value);
+  for (;prototype && Object.getPrototypeOf(prototype); prototype = Object.getPrototypeOf(prototype))
+    if (Reflect.ownKeys(prototype).some((name) => name !== "constructor"))
+      return true;
+  return false;
+}
 function expectKept(name, value) {
+  const place = name && ` in "${name}"`;
+  const given = value === null ? Object(this)[name] : value;
+  if ((typeof given === "number" || classOf(given) === "Date") && !Number.isFinite(Number(given)))
+    throw new ValueError(`Cannot write ${String(given)}${place} as JSON: it would become null; write null or a text instead`);
   const remedy = lossRemedy(value);
   if (remedy === "")
     return value;
-  throw new ValueError(`Cannot write this ${classOf(value)}${name && ` in "${name}"`} as JSON: its contents would be lost; ${remedy}`);
+  throw new ValueError(`Cannot write this ${classOf(value)}${place} as JSON: its contents would be lost; ${remedy}`);
 }
 function encodeJson(value) {
   let encoded;
@@ -511,7 +772,7 @@ function encodeJson(value) {
   }
   if (encoded === undefined)
     throw new ValueError(`Cannot write the value as JSON: JSON has no ${typeof value}`);
-  if (encoded.includes("{}"))
+  if (encoded.includes("{}") || encoded.includes("null"))
     JSON.stringify(value, expectKept);
   else if (!Object(value).toJSON)
     expectKept("", value);
@@ -1006,6 +1267,9 @@ async function readPresence(response) {
     return false;
   throw problem;
 }
+async function readSiblingCount(response) {
+  return await readPresence(response) ? Number(response.headers.get("X-Siblings")) || 1 : 0;
+}
 function problemIn(problem, status) {
   const { code, detail, retry, requestId } = problem;
   const isText = typeof code === "string" && typeof detail === "string";
@@ -1027,7 +1291,7 @@ async function batchBody(bucket, operations, codec) {
     const { value, ...others } = operation;
     const encoded = await encodedBy(codec, value);
     const content = typeof encoded === "string" ? { value: encoded } : { valueB64: toBase64url(encoded) };
-    return JSON.stringify({ contentType: codec.contentType, bucket, ...others, ...content });
+    return encodeJson({ contentType: codec.contentType, bucket, ...others, ...content });
   });
   return `{"ops":[${(await Promise.all(encoding)).join()}]}`;
 }
@@ -1066,246 +1330,6 @@ function codeOf(thrown) {
 function certificateRemedy(thrown) {
   const code = codeOf(thrown);
   return UNTRUSTED.test(code) ? TRUST_REMEDY : REMEDIES[code] ?? "";
-}
-
-// src/base/machine/this-machine.ts
-function isLoopback(host) {
-  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
-}
-function isEverywhere(host) {
-  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
-}
-function pastProxy(url) {
-  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
-  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
-}
-var HERE = { proxy: false };
-var ELSEWHERE = {};
-
-// src/base/collections/recent-reads.ts
-var RECENT_BYTES_MAX = 16 * 1024 * 1024;
-var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
-var REFRESH_SHARE = 0.75;
-var ENTRY_BYTES = 1024;
-var RECENT_BYTES_MIN = ENTRY_BYTES + RECENT_RESULT_BYTES_MAX;
-var LEVELS_MAX = 16;
-
-class Age {
-  #clock;
-  #monoMs;
-  #wallMs;
-  constructor(clock) {
-    this.#clock = clock;
-    this.#monoMs = clock.monoMs();
-    this.#wallMs = clock.wallMs();
-  }
-  get ms() {
-    return Math.max(this.#clock.monoMs() - this.#monoMs, this.#clock.wallMs() - this.#wallMs);
-  }
-  add(ms) {
-    this.#monoMs -= ms;
-    this.#wallMs -= ms;
-  }
-}
-
-class RecentReads {
-  #clock;
-  #sourceShare;
-  #newMap;
-  #entries;
-  #levels;
-  #writtenMs = -Infinity;
-  constructor(clock, sourceShare, newMap) {
-    this.#newMap = newMap;
-    this.#clock = clock;
-    this.#sourceShare = sourceShare;
-    this.#reset();
-  }
-  get isUsed() {
-    return this.#levels.length > 0;
-  }
-  read(key, level, boundMs, timeoutMs, load) {
-    const name = `${level} ${key}`;
-    const entry = this.#entries.get(name) ?? this.#add(name, level);
-    const { recent, loading } = entry;
-    const loadAnew = () => this.#load(name, entry, boundMs, timeoutMs, load);
-    const ageMs = recent?.age.ms ?? Infinity;
-    if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
-      if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
-        recent.isRefreshed = true;
-        loadAnew();
-      }
-      return recent;
-    }
-    if (loading === undefined || loading.timeoutMs !== timeoutMs || loading.age.ms > boundMs)
-      return loadAnew();
-    return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
-  }
-  async readAlone(boundMs, load) {
-    return (await load(this.#allowedMs(boundMs, this.#writtenMs))).result;
-  }
-  #allowedMs(boundMs, writtenMs) {
-    const sinceWriteMs = this.#clock.monoMs() - writtenMs;
-    return Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
-  }
-  written(key) {
-    this.#writtenMs = this.#clock.monoMs();
-    if (key === undefined)
-      this.#reset();
-    for (const level of this.#levels)
-      this.#entries.delete(`${level} ${key}`);
-  }
-  #reset() {
-    this.#entries = this.#newMap();
-    this.#levels = [];
-  }
-  #add(name, level) {
-    if (!this.#levels.includes(level)) {
-      if (this.#levels.length >= LEVELS_MAX)
-        this.#reset();
-      this.#levels.push(level);
-    }
-    const entry = { notBeforeMs: this.#writtenMs };
-    this.#entries.set(name, entry, ENTRY_BYTES);
-    return entry;
-  }
-  #load(name, entry, boundMs, timeoutMs, load) {
-    const allowedMs = this.#allowedMs(boundMs, entry.notBeforeMs);
-    const age = new Age(this.#clock);
-    age.add(allowedMs);
-    const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
-      const addedMs = Math.min(ageMs, allowedMs);
-      age.add(addedMs - allowedMs);
-      const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
-      const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
-      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
-        entry.recent = loaded;
-        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
-      }
-      return loaded;
-    });
-    const loading = entry.loading = { age, timeoutMs, recent };
-    const end = () => {
-      if (entry.loading === loading)
-        entry.loading = undefined;
-    };
-    recent.then(end, end);
-    return recent;
-  }
-}
-
-// src/client/platform/next-render.ts
-function isEdgeRuntime() {
-  return "EdgeRuntime" in globalThis;
-}
-function renders() {
-  const world = globalThis;
-  return world.fetch?.__nextGetStaticStore?.();
-}
-function isDynamicByFetch() {
-  const render = renders()?.getStore();
-  return !!render?.cacheComponentsEnabled || !!render?.fetchCache?.endsWith("no-store");
-}
-function pastNextCache({ headers }, newId) {
-  if (renders()?.getStore() === undefined)
-    return;
-  return { headers: { ...headers, "X-Nonce": newId() }, next: { internal: !isDynamicByFetch() } };
-}
-function outsideRender(work) {
-  const storage = renders();
-  return storage?.getStore() === undefined ? work() : storage.run(undefined, work);
-}
-function endsPrerender(thrown) {
-  const { digest } = Object(thrown);
-  return digest === "DYNAMIC_SERVER_USAGE" || digest === "HANGING_PROMISE_REJECTION";
-}
-
-class RenderAwareReads extends RecentReads {
-  read(key, level, boundMs, timeoutMs, load) {
-    if (isDynamicByFetch())
-      return super.read(key, level, 0, NaN, load);
-    return super.read(key, level, boundMs, timeoutMs, load);
-  }
-}
-
-// src/client/platform/web-platform.ts
-var KEY_WORDS = 4;
-var WARNINGS_MAX = 16;
-var IS_WORKERD = "WebSocketPair" in globalThis;
-var webPlatform = {
-  send: (url, request) => fetch(url, { ...request, ...pastProxy(url), ...pastNextCache(request, newIdempotencyKey) }),
-  sendWhole: isBrowser() ? sendAndTell : undefined,
-  mayResend,
-  fetchLimit: fetchLimitOf(),
-  atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
-  warn,
-  nowMs: () => performance.now(),
-  wallMs: () => outsideRender(Date.now),
-  random: () => outsideRender(Math.random),
-  randomBytes: (count) => outsideRender(() => crypto.getRandomValues(new Uint8Array(count))),
-  alarm: (ms, ring) => {
-    const timer = setTimeout(ring, ms);
-    return () => clearTimeout(timer);
-  },
-  newIdempotencyKey
-};
-function mayResend({ method, keepalive }) {
-  if ("Deno" in globalThis)
-    return true;
-  const isBun = globalThis.process?.versions?.bun !== undefined;
-  return isBun && keepalive !== false && (method === "PUT" || method === "DELETE");
-}
-function fetchLimitOf() {
-  if (isBrowser())
-    return { count: 6, name: "HTTP/1.1", isPerNode: true };
-  const { process: runtime } = globalThis;
-  if (runtime?.versions?.bun === undefined)
-    return;
-  const name = "BUN_CONFIG_MAX_HTTP_REQUESTS";
-  return { count: Number(runtime.env[name]) || 256, name, isPerNode: false };
-}
-function endOfTurn() {
-  const { setImmediate: schedule = queueMicrotask } = globalThis;
-  return (run) => void (isEdgeRuntime() ? queueMicrotask : schedule)(run);
-}
-var warnings = new Set;
-function warn(message) {
-  if (warnings.has(message) || warnings.size >= WARNINGS_MAX)
-    return;
-  warnings.add(message);
-  console.warn(`hutch: ${message}`);
-}
-function isBrowser() {
-  const { navigator, XMLHttpRequest } = globalThis;
-  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
-}
-function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
-  const request = new globalThis.XMLHttpRequest;
-  onSent(0);
-  const answered = new Promise((resolve, reject) => {
-    request.open(method, url);
-    for (const [name, value] of Object.entries(headers))
-      request.setRequestHeader(name, value);
-    request.upload.onprogress = ({ loaded }) => onSent(loaded);
-    request.onload = resolve;
-    request.onerror = () => reject(new TypeError("the connection failed"));
-    signal?.addEventListener("abort", () => {
-      request.abort();
-      reject(signal.reason);
-    });
-    request.send(body);
-  });
-  return answered.then(() => answerOf(request));
-}
-function answerOf(request) {
-  const { status, response } = request;
-  const headers = new Headers;
-  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
-    headers.append(name, value);
-  return new Response(status === 204 ? null : response, { status, headers });
-}
-function newIdempotencyKey() {
-  return outsideRender(() => crypto.getRandomValues(new Uint32Array(KEY_WORDS))).join("_");
 }
 
 // src/client/transport/running-call.ts
@@ -1435,6 +1459,9 @@ var UNTYPED = "application/octet-stream";
 var METADATA_BYTES_MAX = 4096;
 function keeping(kept, options) {
   const { contentType, contentEncoding, metadata } = kept;
+  const isList = contentEncoding?.includes(",") === true && hasCompression(contentEncoding);
+  if (isList && options.contentEncoding === undefined)
+    throw new ValueError(`Cannot write the value as "${contentEncoding}" again: store it with one encoding, such as gzip`);
   const hasEnd = (options.ttl ?? options.expiresAt) !== undefined;
   return {
     ...options,
@@ -2836,9 +2863,12 @@ class Bucket {
     return entry.kind === "siblings" && resolve !== undefined ? this.#resolve(entry, resolve, options, turn) : entry;
   }
   async has(key, options = {}) {
+    return await this.siblingCount(key, options) > 0;
+  }
+  async siblingCount(key, options = {}) {
     const headers = { "If-None-Match": "*" };
     const request = { method: "GET", path: keyPath(this.name, key), headers };
-    return this.#calls.key(this.name, key, request, this.#callOptions(options, "has"), readPresence);
+    return this.#calls.key(this.name, key, request, this.#callOptions(options, "has"), readSiblingCount);
   }
   async touch(key, options = {}) {
     options = arguments.length > 2 ? takeOptions(options) : this.#callOptions(options, "touch");
@@ -4294,9 +4324,10 @@ class Incoming {
     const { headers } = response;
     const [first, last = Infinity] = options.range ?? [0];
     const { start, end, sizeBytes } = placeOf(response, first);
-    const isEncoded = formatOf(headers.get("Content-Encoding") ?? "") !== undefined;
+    const encoding = headers.get("Content-Encoding") ?? headers.get("X-Stored-Encoding") ?? "";
+    const isEncoded = hasCompression(encoding);
     if (isEncoded && options.range !== undefined)
-      throw new ValueError(`Cannot read a part of the value: it is stored as "${headers.get("Content-Encoding")}"; read all of it`);
+      throw new ValueError(`Cannot read a part of the value: it is stored as "${encoding}"; read all of it`);
     this.headers = headers;
     this.sizeBytes = sizeBytes === Infinity ? undefined : sizeBytes;
     this.#open = open;

@@ -28,23 +28,6 @@ function joinBytes(parts) {
   return joined;
 }
 
-// src/adapters/next/packed.ts
-var LINE_END = 10;
-function pack({ head, parts }) {
-  const line = JSON.stringify({ head, lengths: parts.map(({ length }) => length) });
-  return concatBytes(utf8(`${line}
-`), ...parts);
-}
-function unpack(stored) {
-  const lineBytes = stored.indexOf(LINE_END);
-  const { head, lengths } = JSON.parse(utf8Text(stored.subarray(0, lineBytes)) ?? "");
-  let offset = lineBytes + 1;
-  const parts = lengths.map((length) => stored.subarray(offset, offset += length));
-  if (offset === stored.length)
-    return { head, parts };
-  throw new Error(`Cannot read a cache entry: it has ${stored.length} bytes, want ${offset}`);
-}
-
 // src/base/errors.ts
 function messageOf(thrown) {
   return thrown instanceof Error ? thrown.message : String(thrown);
@@ -72,6 +55,23 @@ function newest(siblings) {
 function plainBucket(client, name) {
   const codec = bytes();
   return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
+}
+
+// src/adapters/next/packed.ts
+var LINE_END = 10;
+function pack({ head, parts }) {
+  const line = JSON.stringify({ head, lengths: parts.map(({ length }) => length) });
+  return concatBytes(utf8(`${line}
+`), ...parts);
+}
+function unpack(stored) {
+  const lineBytes = stored.indexOf(LINE_END);
+  const { head, lengths } = JSON.parse(utf8Text(stored.subarray(0, lineBytes)) ?? "");
+  let offset = lineBytes + 1;
+  const parts = lengths.map((length) => stored.subarray(offset, offset += length));
+  if (offset === stored.length)
+    return { head, parts };
+  throw new Error(`Cannot read a cache entry: it has ${stored.length} bytes, want ${offset}`);
 }
 
 // src/adapters/next/shared-store.ts
@@ -177,6 +177,45 @@ class SharedStore {
   }
 }
 
+// src/adapters/next/built-pages.ts
+var PAGE_KINDS = ["APP_PAGE", "APP_ROUTE", "PAGES"];
+var CONFIRM_EVERY_MS = 86400000;
+
+class BuiltPages {
+  #store;
+  #tags;
+  #server;
+  constructor(store, tags, server) {
+    this.#store = store;
+    this.#tags = tags;
+    this.#server = server;
+  }
+  async read(key, context) {
+    if (this.#server.fs === undefined || !PAGE_KINDS.includes(context.kind ?? ""))
+      return null;
+    const store = this.#store;
+    return store.ask(() => store.world.builtPage(this.#server, key, context), null);
+  }
+  async has(key, context) {
+    for (const kind of PAGE_KINDS)
+      if (await this.read(key, { ...context, kind }))
+        return true;
+    return false;
+  }
+  tagOf(name) {
+    return `hutch-built/${name}`;
+  }
+  async isKnown(name, builtMs, invalidated) {
+    const ageMs = this.#store.world.nowMs() - Math.max(builtMs, invalidated.validMs);
+    if (ageMs >= 1000 * LIFE_SECONDS)
+      return false;
+    const isValid = builtMs > Math.max(invalidated.expiredMs, invalidated.staleMs);
+    if (isValid && ageMs >= CONFIRM_EVERY_MS)
+      await this.#tags.confirm(this.tagOf(name));
+    return true;
+  }
+}
+
 // src/adapters/next/page-cache.ts
 var TAGS_HEADER = "x-next-cache-tags";
 var REVALIDATE_SECONDS_MIN = 1;
@@ -185,26 +224,37 @@ class PageCache {
   #store;
   #tags;
   #server;
+  #built;
+  #unread = new Set;
   constructor(store, tags, server = {}) {
     this.#store = store;
     this.#tags = tags;
     this.#server = server;
+    this.#built = new BuiltPages(store, tags, server);
   }
-  get(key, context = {}) {
+  async get(key, context = {}) {
+    const entry = await this.#store.ask(() => this.#find(key, context), undefined);
+    if (entry === undefined)
+      this.#unread.add(key);
+    return entry ?? null;
+  }
+  async #find(key, context) {
     const isFetch = context.kind === "FETCH";
-    return this.#store.ask(async () => {
-      const stored = await this.#store.read(...await this.#placeOf(key, isFetch));
-      if (stored === undefined)
-        return null;
-      const { lastModified, cacheControl } = stored.head;
-      const value = valueOf(stored);
-      const tags = isFetch ? [...context.tags ?? [], ...context.softTags ?? []] : tagsOf(value);
-      const invalidated = await this.#tags.read(tags);
-      if (lastModified <= invalidated.expiredMs)
-        return null;
-      const entry = { lastModified, value, cacheControl };
-      return lastModified <= invalidated.staleMs ? this.#stale(entry, isFetch) : entry;
-    }, null);
+    const [kind, name] = await this.#placeOf(key, isFetch);
+    const stored = await this.#store.read(kind, name);
+    const isBuilt = stored === undefined;
+    const found = isBuilt ? await this.#built.read(key, context) : { ...stored.head, value: valueOf(stored) };
+    if (found === null)
+      return null;
+    const { lastModified, value, cacheControl } = found;
+    const tags = isFetch ? [...context.tags ?? [], ...context.softTags ?? []] : tagsOf(value);
+    const invalidated = await this.#tags.read(isBuilt ? [...tags, this.#built.tagOf(name)] : tags);
+    if (lastModified <= invalidated.expiredMs)
+      return null;
+    if (isBuilt && !await this.#built.isKnown(name, lastModified, invalidated))
+      return null;
+    const entry = { lastModified, value, cacheControl };
+    return lastModified <= invalidated.staleMs ? this.#stale(entry, isFetch) : entry;
   }
   async set(key, value, context = {}) {
     const { fetchCache: isFetch = false, cacheControl } = context;
@@ -212,7 +262,13 @@ class PageCache {
     const seconds = cacheControl?.expire ?? LIFE_SECONDS;
     const prepare = async (write) => {
       const entry = pack(entryOf({ lastModified, value, cacheControl }));
-      await write(...await this.#placeOf(key, isFetch), entry, seconds);
+      const [kind, name] = await this.#placeOf(key, isFetch);
+      if (!isFetch && await this.#built.has(key, context)) {
+        if (this.#unread.has(key))
+          return;
+        await this.#tags.invalidate([this.#built.tagOf(name)]);
+      }
+      await write(kind, name, entry, seconds);
     };
     const id = isFetch ? `fetch/${key}` : `page/${this.#server.serverDistDir}/${key}`;
     await this.#store.ask(() => this.#store.inOrder(id, prepare), undefined);
@@ -294,6 +350,12 @@ class Tags {
     const { expire } = durations ?? {};
     const end = expire === undefined ? undefined : { end: nowMs + expire * 1000 };
     const change = durations === undefined ? { expired: nowMs } : { stale: nowMs, ...end };
+    await this.#change(tags, change);
+  }
+  confirm(tag) {
+    return this.#change([tag], { valid: this.#store.world.nowMs() });
+  }
+  async #change(tags, change) {
     for (const tag of tags)
       this.#untold.set(tag, { ...this.#untold.get(tag), ...change });
     for (const tag of this.#untold.keys()) {
@@ -309,15 +371,17 @@ class Tags {
     const nowMs = this.#store.world.nowMs();
     let expiredMs = 0;
     let staleMs = 0;
+    let validMs = 0;
     for (let start = 0;start < tags.length; start += TAGS_AT_ONCE) {
       const keys = await this.#keysOf(tags.slice(start, start + TAGS_AT_ONCE));
       for (const result of await this.#store.tags.batch(keys.map((key) => ({ op: "get", key })))) {
-        const { expired = 0, stale = 0, end = Infinity } = tagIn(result);
+        const { expired = 0, stale = 0, end = Infinity, valid = 0 } = tagIn(result);
         expiredMs = Math.max(expiredMs, expired, end <= nowMs ? stale : 0);
         staleMs = Math.max(staleMs, stale);
+        validMs = Math.max(validMs, valid);
       }
     }
-    return { expiredMs, staleMs };
+    return { expiredMs, staleMs, validMs };
   }
   async #tell() {
     while (this.#untold.size > 0) {
@@ -402,6 +466,13 @@ class UseCache {
 // src/adapters/next/world.ts
 var { AsyncLocalStorage, console } = globalThis;
 var outside = AsyncLocalStorage?.snapshot?.() ?? ((work) => work());
+var FILE_CACHE = "next/dist/server/lib/incremental-cache/file-system-cache";
+function builtPage(server, key, context) {
+  const { createRequire } = globalThis.process.getBuiltinModule("node:module");
+  const files = createRequire(`${server.serverDistDir}/`)(FILE_CACHE);
+  const readOnly = { ...server, flushToDisk: false, maxMemoryCacheSize: 0 };
+  return new files.default(readOnly).get(key, context);
+}
 var nextProcess = {
   nowMs: () => performance.timeOrigin + performance.now(),
   variable: (name) => process.env[name] ?? "",
@@ -410,7 +481,8 @@ var nextProcess = {
     const hash = await crypto.subtle.digest("SHA-256", bytes);
     return Buffer.from(hash).toString("hex");
   },
-  outside
+  outside,
+  builtPage
 };
 
 // src/adapters/next/index.ts

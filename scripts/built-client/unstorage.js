@@ -93,7 +93,10 @@ function hutchDriver(options) {
     name: "hutch",
     options,
     getInstance: () => client,
-    hasItem: (key) => hasValue(bucket, pathOf(key)),
+    async hasItem(key) {
+      const count = await bucket.siblingCount(pathOf(key));
+      return count <= 1 ? count === 1 : hasValue(bucket, pathOf(key));
+    },
     async getItem(key) {
       const value = await bucket.get(pathOf(key), KEEP_SIBLINGS);
       return value === undefined ? null : decoder.decode(value);

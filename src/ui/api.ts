@@ -59,11 +59,16 @@ export function isProblem(thrown: unknown): thrown is RequestError {
 export function isUncertain(thrown: unknown): boolean {
   if (!(thrown instanceof RequestError)) return false;
   const { retry, code } = thrown;
-  return retry === "safe-with-idempotency-key" || code === "write-indeterminate" || code === "internal";
+  return (
+    retry === "safe-with-idempotency-key" || code === "write-indeterminate" || code === "internal"
+  );
 }
 
 /** The message for a write that may have been applied. */
-export function uncertainWords(thrown: unknown, advice = "Check the page before you repeat it."): string {
+export function uncertainWords(
+  thrown: unknown,
+  advice = "Check the page before you repeat it.",
+): string {
   return `${wordsOf(thrown)}. The outcome is unknown: the change may have been applied. ${advice}`;
 }
 

@@ -76,7 +76,9 @@ export class PageCache {
     const [kind, name] = await this.#placeOf(key, isFetch);
     const stored = await this.#store.read<Head>(kind, name);
     const isBuilt = stored === undefined;
-    const found = isBuilt ? await this.#built.read(key, context) : { ...stored.head, value: valueOf(stored) };
+    const found = isBuilt
+      ? await this.#built.read(key, context)
+      : { ...stored.head, value: valueOf(stored) };
     if (found === null) return null;
     const { lastModified, value, cacheControl } = found;
     const tags = isFetch ? [...(context.tags ?? []), ...(context.softTags ?? [])] : tagsOf(value);

@@ -40,7 +40,11 @@ interface FileCacheModule {
   };
 }
 
-function builtPage(server: ServerContext, key: string, context: GetContext): Promise<PageEntry | null> {
+function builtPage(
+  server: ServerContext,
+  key: string,
+  context: GetContext,
+): Promise<PageEntry | null> {
   // The application's own copy of Next.js. An import would be resolved from here, and by bundlers too.
   const { createRequire } = (globalThis.process as NodeJS.Process).getBuiltinModule("node:module");
   const files: FileCacheModule = createRequire(`${server.serverDistDir}/`)(FILE_CACHE);

@@ -112,7 +112,8 @@ function lossRemedy(value: unknown): string {
   if ("then" in value && typeof value.then === "function") return "await it first";
   if (Symbol.asyncIterator in value && ("pipe" in value || JSON.stringify(value) === "{}"))
     return "use upload() for a stream";
-  if (hasOnlyHiddenState(value)) return "give its class a toJSON(), or convert it to a plain object";
+  if (hasOnlyHiddenState(value))
+    return "give its class a toJSON(), or convert it to a plain object";
   if (/^(?:Object|Array)$/.test(classOf(value)) || JSON.stringify(value) !== "{}") return "";
   return OPAQUE_BYTES.test(classOf(value))
     ? "use the codec bytes()"
@@ -124,7 +125,11 @@ function hasOnlyHiddenState(value: object): boolean {
   if (classOf(value) !== "Object" || Object.keys(value).length > 0) return false;
   // The last prototype is that of all objects, also in another realm.
   let prototype: object | null = Object.getPrototypeOf(value);
-  for (; prototype && Object.getPrototypeOf(prototype); prototype = Object.getPrototypeOf(prototype))
+  for (
+    ;
+    prototype && Object.getPrototypeOf(prototype);
+    prototype = Object.getPrototypeOf(prototype)
+  )
     if (Reflect.ownKeys(prototype).some((name) => name !== "constructor")) return true;
   return false;
 }

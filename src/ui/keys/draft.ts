@@ -72,12 +72,19 @@ export function mergedDraft(siblings: readonly Sibling[]): Draft {
   const newest = values[0];
   if (newest === undefined) return NEW_DRAFT;
   const meta = new Map(values.toReversed().flatMap((value) => value.meta));
-  return { ...draftOf(newest), text: mergedText(values), meta: metaLines([...meta]), ttl: latestExpiry(values) };
+  return {
+    ...draftOf(newest),
+    text: mergedText(values),
+    meta: metaLines([...meta]),
+    ttl: latestExpiry(values),
+  };
 }
 
 /** An RFC 3339 time, or `never`. */
 function latestExpiry(values: readonly Sibling[]): string {
-  const latestMs = Math.max(...values.map(({ expiresAt }) => (expiresAt ? Date.parse(expiresAt) : Infinity)));
+  const latestMs = Math.max(
+    ...values.map(({ expiresAt }) => (expiresAt ? Date.parse(expiresAt) : Infinity)),
+  );
   return latestMs === Infinity ? "never" : new Date(latestMs).toISOString();
 }
 

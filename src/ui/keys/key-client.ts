@@ -246,7 +246,13 @@ export class KeyOfBucket {
   patch(change: string, base: Version, level: Level, sent = firstAttempt()): Promise<string> {
     const isWhole = "replace" in Object(attempt(SyntaxError, () => JSON.parse(change)));
     const condition = isWhole ? { ...this.conditionOn(base), context: "" } : { ifMatch: "*" };
-    return this.#write("PATCH", { contentType: "application/json", ...condition }, level, sent, change);
+    return this.#write(
+      "PATCH",
+      { contentType: "application/json", ...condition },
+      level,
+      sent,
+      change,
+    );
   }
 
   delete(condition: Condition, level: Level): Promise<string> {

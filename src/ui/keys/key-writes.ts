@@ -32,15 +32,18 @@ export function writesOf({ stored, writeLevel, isCache, work }: Writer) {
         return `${word}: ${acksText(await act())}.`;
       } catch (thrown) {
         const isOutdated = isProblem(thrown) && thrown.status === 412;
-        if (!isUncertain(thrown) && attempts?.isUncertain !== true) throw isOutdated ? new Error(OUTDATED) : thrown;
-        if (attempts === undefined || isCache || isOutdated) throw new Error(uncertainWords(thrown, CHECK_FIRST));
+        if (!isUncertain(thrown) && attempts?.isUncertain !== true)
+          throw isOutdated ? new Error(OUTDATED) : thrown;
+        if (attempts === undefined || isCache || isOutdated)
+          throw new Error(uncertainWords(thrown, CHECK_FIRST));
         attempts.isUncertain = true;
         throw new Error(uncertainWords(thrown, repeatAdvice(attempts)));
       }
     });
   const save = ({ kind, draft, attempts }: Editing, base: Version): Promise<boolean> => {
     const sent = attempts.next(JSON.stringify([draft, base.kind, base.context]));
-    if (kind === "change") return write("Changed", () => stored.patch(draft.text, base, writeLevel, sent), attempts);
+    if (kind === "change")
+      return write("Changed", () => stored.patch(draft.text, base, writeLevel, sent), attempts);
     const put = async (): Promise<string> => {
       const isKept = draft.ttl.trim().toLowerCase() === "keep";
       if (base.kind === "absent" && isKept) throw new Error(NO_EXPIRY_TO_KEEP);
@@ -57,7 +60,10 @@ export function writesOf({ stored, writeLevel, isCache, work }: Writer) {
     return write("Resolved", () =>
       hasCrdt(siblings)
         ? stored.patch(replacementOf(textOf(sibling)), found, writeLevel)
-        : stored.put({ ...valueOfSibling(sibling, context), ...stored.conditionOn(found) }, writeLevel),
+        : stored.put(
+            { ...valueOfSibling(sibling, context), ...stored.conditionOn(found) },
+            writeLevel,
+          ),
     );
   };
   return { keep, save, remove };

@@ -44,13 +44,15 @@ export function Siblings(props: SiblingsProps): preact.JSX.Element {
                 {letterOf(index)}
                 {index === 0 && <span class="soft"> newest</span>}
               </h3>
-              {mayWrite && (<Button
-                kind="primary"
-                disabled={isBusy || sibling.unloaded !== undefined}
-                onClick={() => onKeep(sibling)}
-              >
-                {sibling.isDeleted ? "Keep deleted" : `Keep ${letterOf(index)}`}
-              </Button>)}
+              {mayWrite && (
+                <Button
+                  kind="primary"
+                  disabled={isBusy || sibling.unloaded !== undefined}
+                  onClick={() => onKeep(sibling)}
+                >
+                  {sibling.isDeleted ? "Keep deleted" : `Keep ${letterOf(index)}`}
+                </Button>
+              )}
             </header>
             {sibling.isDeleted ? (
               <p class="notice">Deleted.</p>
@@ -73,7 +75,8 @@ export function Siblings(props: SiblingsProps): preact.JSX.Element {
 function adviceOn(siblings: readonly Sibling[]): string {
   let advice = " Keep one, or merge them.";
   if (hasCrdt(siblings))
-    advice += " One is a CRDT, so the result is stored as a CRDT, without metadata and with the latest expiry.";
+    advice +=
+      " One is a CRDT, so the result is stored as a CRDT, without metadata and with the latest expiry.";
   if (siblings.some(({ unloaded }) => unloaded))
     advice += " To keep a large value, download it and write it again with the context below.";
   return advice;
@@ -81,14 +84,14 @@ function adviceOn(siblings: readonly Sibling[]): string {
 
 function Merge({ siblings, isBusy, onMerge }: SiblingsProps): preact.JSX.Element {
   return (
-      <div class="actions">
-        <Button disabled={isBusy || !isMergeable(siblings)} onClick={onMerge}>
-          Keep all, merged in an editor
-        </Button>
-        {!isMergeable(siblings) && (
-          <span class="soft">Only short text values can be merged here.</span>
-        )}
-      </div>
+    <div class="actions">
+      <Button disabled={isBusy || !isMergeable(siblings)} onClick={onMerge}>
+        Keep all, merged in an editor
+      </Button>
+      {!isMergeable(siblings) && (
+        <span class="soft">Only short text values can be merged here.</span>
+      )}
+    </div>
   );
 }
 

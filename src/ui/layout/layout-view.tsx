@@ -53,25 +53,29 @@ export function LayoutView() {
       {layout.change !== null && <Change change={layout.change} />}
       {/* The key closes a question about changes that are no longer the staged ones. */}
       <Staged key={subjectOf(undefined, layout)} layout={layout} run={run} />
-      {session.may("admin") ? (<Card title="Stage a change">
-        <ChangeForm
-          layout={layout}
-          names={names}
-          trial={trial}
-          onPreview={(change) =>
-            void run(async () => {
-              const result = (await send("preview", change)) as LayoutSummary;
-              setTrial({ subject: subjectOf(change, layout), result });
-            })
-          }
-          onStage={(change) =>
-            void run(async () => {
-              await send("stage", change);
-              setTrial(undefined);
-            })
-          }
-        />
-      </Card>) : (<p class="soft">Changes need a token with the role "admin".</p>)}
+      {session.may("admin") ? (
+        <Card title="Stage a change">
+          <ChangeForm
+            layout={layout}
+            names={names}
+            trial={trial}
+            onPreview={(change) =>
+              void run(async () => {
+                const result = (await send("preview", change)) as LayoutSummary;
+                setTrial({ subject: subjectOf(change, layout), result });
+              })
+            }
+            onStage={(change) =>
+              void run(async () => {
+                await send("stage", change);
+                setTrial(undefined);
+              })
+            }
+          />
+        </Card>
+      ) : (
+        <p class="soft">Changes need a token with the role "admin".</p>
+      )}
     </>
   );
 }
@@ -112,12 +116,14 @@ function Staged({ layout, run }: StagedProps) {
     <Card
       title={`Staged, as version ${version}`}
       beside={
-        session.may("admin") && <span class="actions">
-          <Button onClick={() => setAsked("revert")}>Drop</Button>
-          <Button kind="primary" onClick={() => setAsked("apply")}>
-            Apply
-          </Button>
-        </span>
+        session.may("admin") && (
+          <span class="actions">
+            <Button onClick={() => setAsked("revert")}>Drop</Button>
+            <Button kind="primary" onClick={() => setAsked("apply")}>
+              Apply
+            </Button>
+          </span>
+        )
       }
     >
       <ul class="plain">

@@ -33,7 +33,9 @@ export function useWork(onEnd: () => void, failureWords = wordsOf): Work {
 
 /** For actions that change something, whose outcome may be unknown. */
 export function useChanging(onEnd: () => void): Work {
-  return useWork(onEnd, (thrown) => (isUncertain(thrown) ? uncertainWords(thrown) : wordsOf(thrown)));
+  return useWork(onEnd, (thrown) =>
+    isUncertain(thrown) ? uncertainWords(thrown) : wordsOf(thrown),
+  );
 }
 
 export interface FailureProps {

@@ -1,5 +1,13 @@
 /** What the dashboard writes of what it has read, in a real browser on a node alone: nothing of a value is lost on the way. */
-import { afterAll, afterEach, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  describe,
+  expect,
+  setDefaultTimeout,
+  test,
+} from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -169,20 +177,29 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     expect([saved.type, JSON.parse(saved.value)]).toEqual([type, all]);
   });
 
-  test.each(["Keep B", "Keep all, merged in an editor"])("%s keeps a permanent sibling so", async (button) => {
-    const key = `permanent-${button.length}`;
-    await fetch(node.key("notes", key), { method: "PUT", headers: { "X-TTL": "never" }, body: "tea" });
-    await store(key, { value: "sugar" });
-    await open(key);
-    await click(button);
-    if (button.includes("editor")) {
-      await panel().getByText("the latest of theirs: never").waitFor();
-      await click("Save");
-    }
-    await panel().getByText(/^(Resolved|Saved): /).waitFor();
-    const { value, expiresAt } = await read(key);
-    expect([value.includes("tea"), expiresAt]).toEqual([true, undefined]);
-  });
+  test.each(["Keep B", "Keep all, merged in an editor"])(
+    "%s keeps a permanent sibling so",
+    async (button) => {
+      const key = `permanent-${button.length}`;
+      await fetch(node.key("notes", key), {
+        method: "PUT",
+        headers: { "X-TTL": "never" },
+        body: "tea",
+      });
+      await store(key, { value: "sugar" });
+      await open(key);
+      await click(button);
+      if (button.includes("editor")) {
+        await panel().getByText("the latest of theirs: never").waitFor();
+        await click("Save");
+      }
+      await panel()
+        .getByText(/^(Resolved|Saved): /)
+        .waitFor();
+      const { value, expiresAt } = await read(key);
+      expect([value.includes("tea"), expiresAt]).toEqual([true, undefined]);
+    },
+  );
 
   test("a value that many change is changed by a part at a time", async () => {
     const change = (body: string) =>
@@ -313,7 +330,11 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     await fetch(`${node.url}/v1/buckets/frozen`, { method: "PUT", body: '{"readOnly":true}' });
     await page.goto(`${node.url}/ui#/keys/frozen?key=k`);
     await panel().getByText("This bucket is read-only.").waitFor();
-    expect(await panel().getByRole("button", { name: /^(Edit|Delete)$/ }).count()).toBe(0);
+    expect(
+      await panel()
+        .getByRole("button", { name: /^(Edit|Delete)$/ })
+        .count(),
+    ).toBe(0);
   });
 
   test("the overview does not count 0 conflicts after a scan that has stopped early", async () => {
@@ -321,7 +342,9 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     let count = 0;
     await own.page.route(/\/v1\/kv\//, (route) => {
       const keys = [{ key: `k${count++}`, size: 1, siblings: 1 }];
-      return route.fulfill({ json: { keys, cursor: `c${count}`, complete: false, partial: false } });
+      return route.fulfill({
+        json: { keys, cursor: `c${count}`, complete: false, partial: false },
+      });
     });
     await own.page.goto(`${node.url}/ui`);
     const fact = own.page.locator(".fact", { hasText: "Conflicts" });

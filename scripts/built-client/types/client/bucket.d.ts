@@ -37,6 +37,8 @@ export declare class Bucket<
 	/** Returns the value with its metadata, its siblings if nothing resolves them, or an absent entry. */
 	getEntry(key: string, options?: ReadOptions<Value, Input>): Promise<Entry<Value>>;
 	has(key: string, options?: CallOptions): Promise<boolean>;
+	/** 0 for an absent key, and more than 1 for one with siblings. It transfers no value. */
+	siblingCount(key: string, options?: CallOptions): Promise<number>;
 	/**
 	* Extends the life of a key to `ttl`, and returns whether the key is there. It never creates a key, changes its value
 	* or version, or shortens its life. It writes nothing while nine tenths of `ttl` are left.

@@ -28,7 +28,11 @@ const scenes = {
         () => bucket.batch([{ op: "get", key: contentEncoding }]).then(([{ value }]) => value),
       ];
       for (const call of calls)
-        outcomes.push(await call().then((body) => new Response(body).text()).catch(({ name }) => name));
+        outcomes.push(
+          await call()
+            .then((body) => new Response(body).text())
+            .catch(({ name }) => name),
+        );
     }
     return outcomes.join(" ");
   },

@@ -6,6 +6,8 @@ import { type SharedStore } from "./shared-store.js";
 export interface Invalidated {
 	readonly expiredMs: number;
 	readonly staleMs: number;
+	/** The latest `confirm` among them. */
+	readonly validMs: number;
 }
 export declare class Tags {
 	#private;
@@ -14,6 +16,7 @@ export declare class Tags {
 	invalidate(tags: readonly string[], durations?: {
 		readonly expire?: number | undefined;
 	}): Promise<void>;
+	confirm(tag: string): Promise<void>;
 	/** Throws if a node does not respond. */
 	read(tags: readonly string[]): Promise<Invalidated>;
 }

@@ -1,5 +1,6 @@
 /** The process that Next.js runs in. The only file of `hutch/next` that names it; tests have a world of their own. */
 import type { Send } from "../../client/index.js";
+import type { GetContext, PageEntry, ServerContext } from "./page-cache.js";
 export interface World {
 	/** Since 1970, by the clock that Next.js stamps its entries with. */
 	nowMs(): number;
@@ -13,6 +14,8 @@ export interface World {
 	* would look into this cache, and time and randomness make a page dynamic.
 	*/
 	outside<Result>(work: () => Result): Result;
+	/** Reads a page from the files of the build; `null` if it has none. */
+	builtPage(server: ServerContext, key: string, context: GetContext): Promise<PageEntry | null>;
 	/** Default: that of the client. */
 	readonly send?: Send;
 }

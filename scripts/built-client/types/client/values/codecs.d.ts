@@ -29,5 +29,5 @@ export declare function json<Value = unknown>(): Codec<Value>;
 export declare function json<Schema extends StandardSchema<any, any>>(schema: Schema): Codec<OutputOf<Schema>, InputOf<Schema>>;
 /** Whether plain `json()` has got bytes of which JSON would keep nothing. */
 export declare function isOpaqueBytes(codec: Codec<unknown, never>, value: unknown): boolean;
-/** @throws ValueError if JSON cannot hold the value, or would drop the contents of an object in it */
+/** @throws ValueError if JSON cannot hold the value, or would drop a number or the contents of an object in it */
 export declare function encodeJson(value: unknown): string;

@@ -66,5 +66,6 @@ export declare function readStream(response: Response): Promise<ReadableStream<U
 export declare function readBegun(response: Response): Promise<Response>;
 /** Whether the key is there. Throws where a status has a body that is another problem. */
 export declare function readPresence(response: Response): Promise<boolean>;
+export declare function readSiblingCount(response: Response): Promise<number>;
 /** The error for a problem inside a batch. */
 export declare function problemIn(problem: Readonly<Record<string, unknown>>, status: number): RequestError;
