@@ -18,7 +18,6 @@ export interface KeyPanelProps {
   readonly readLevel: Level;
   readonly writeLevel: Level;
   readonly isNew: boolean;
-  readonly isCache: boolean;
   /** "" if the key can be written. */
   readonly whyReadOnly: string;
   readonly onClose: () => void;
@@ -27,7 +26,7 @@ export interface KeyPanelProps {
 }
 
 export function KeyPanel(props: KeyPanelProps): preact.JSX.Element {
-  const { stored, readLevel, writeLevel, isNew, isCache, whyReadOnly, onClose, onChanged } = props;
+  const { stored, readLevel, writeLevel, isNew, whyReadOnly, onClose, onChanged } = props;
   const heading = useRef<HTMLHeadingElement>(null);
   const { path } = stored;
   useEffect(() => {
@@ -58,7 +57,7 @@ export function KeyPanel(props: KeyPanelProps): preact.JSX.Element {
       {reading.value === undefined && reading.error === "" && <p class="soft">Reading…</p>}
       {reading.value !== undefined && (
         <KeyContent
-          {...{ stored, writeLevel, isNew, isCache, whyReadOnly, work }}
+          {...{ stored, writeLevel, isNew, whyReadOnly, work }}
           reading={reading.value}
           onReload={reading.again}
         />

@@ -10,8 +10,6 @@ import { acksText } from "./words.ts";
 export interface Writer {
   readonly stored: KeyOfBucket;
   readonly writeLevel: Level;
-  /** A cache does not recognise a repeated write. */
-  readonly isCache: boolean;
   readonly work: Work;
 }
 
@@ -25,7 +23,7 @@ function repeatAdvice({ untilMs }: Attempts): string {
   return `Send the unchanged draft again before ${until}, and it is applied once. Later, check the value first.`;
 }
 
-export function writesOf({ stored, writeLevel, isCache, work }: Writer) {
+export function writesOf({ stored, writeLevel, work }: Writer) {
   const write = (word: string, act: () => Promise<string>, attempts?: Attempts): Promise<boolean> =>
     work.run(async () => {
       try {
@@ -34,7 +32,7 @@ export function writesOf({ stored, writeLevel, isCache, work }: Writer) {
         const isOutdated = isProblem(thrown) && thrown.status === 412;
         if (!isUncertain(thrown) && attempts?.isUncertain !== true)
           throw isOutdated ? new Error(OUTDATED) : thrown;
-        if (attempts === undefined || isCache || isOutdated)
+        if (attempts === undefined || isOutdated)
           throw new Error(uncertainWords(thrown, CHECK_FIRST));
         attempts.isUncertain = true;
         throw new Error(uncertainWords(thrown, repeatAdvice(attempts)));

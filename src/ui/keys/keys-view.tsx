@@ -64,7 +64,7 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
           <KeyPanel
             key={`${at.bucket}/${openId}/${at.isNew}`}
             stored={new KeyOfBucket(at.bucket, at.key)}
-            {...{ readLevel, writeLevel, isCache }}
+            {...{ readLevel, writeLevel }}
             isNew={at.isNew}
             whyReadOnly={whyReadOnly(facts)}
             onClose={close}

@@ -249,8 +249,8 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     const unknown = () => ownPanel().getByText("The outcome is unknown");
 
     /** Increments a new counter from 1 to 2, and loses the response. */
-    async function changeUnheard(bucket: string, key: string): Promise<void> {
-      await fetch(node.key(bucket, key), { method: "PATCH", body: '{"increment":1}' });
+    async function changeUnheard(key: string): Promise<void> {
+      await fetch(node.key("notes", key), { method: "PATCH", body: '{"increment":1}' });
       own = await watchedPage(browser, [node.url]);
       sent = [];
       await own.page.route(/\/v1\/kv\//, async (route) => {
@@ -259,7 +259,7 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
         await route.fetch();
         await route.abort();
       });
-      await own.page.goto(`${node.url}/ui#/keys/${bucket}?key=${key}`);
+      await own.page.goto(`${node.url}/ui#/keys/notes?key=${key}`);
       await press("Change");
       await ownPanel().getByLabel("Change", { exact: true }).fill('{"increment":1}');
       await press("Change");
@@ -273,7 +273,7 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     afterEach(() => own.close());
 
     test("the unchanged draft counts once, also after a look at another key", async () => {
-      await changeUnheard("notes", "once");
+      await changeUnheard("once");
       expect(await unknown().innerText()).toContain("Send the unchanged draft again before");
       for (const key of ["other", "once"]) {
         await own.page.goto(`${node.url}/ui#/keys/notes?key=${key}`);
@@ -284,21 +284,15 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     });
 
     test("a changed draft is a new write", async () => {
-      await changeUnheard("notes", "other-draft");
+      await changeUnheard("other-draft");
       await ownPanel().getByLabel("Change", { exact: true }).fill('{"increment":5}');
       expect(await changeAgain("other-draft")).toBe("7");
     });
 
     test("the draft is a new write after nine minutes", async () => {
-      await changeUnheard("notes", "late");
+      await changeUnheard("late");
       await own.page.clock.setSystemTime(Date.now() + 9 * 60_000);
       expect(await changeAgain("late")).toBe("3");
-    });
-
-    test("a cache is promised nothing", async () => {
-      await fetch(`${node.url}/v1/buckets/quick`, { method: "PUT", body: '{"cache":{}}' });
-      await changeUnheard("quick", "k");
-      expect(await unknown().innerText()).toContain("Check the value on this page");
     });
   });
 
@@ -338,17 +332,15 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
   });
 
   test("the overview does not count 0 conflicts after a scan that has stopped early", async () => {
+    const keys = Array.from({ length: 5001 }, (_, at) => ({ key: `k${at}`, size: 1, siblings: 1 }));
+    const json = { keys, cursor: "further", complete: false, partial: false };
+    await fetch(node.key("many", "k"), { method: "PUT", body: "tea" });
     const own = await watchedPage(browser, [node.url]);
-    let count = 0;
-    await own.page.route(/\/v1\/kv\//, (route) => {
-      const keys = [{ key: `k${count++}`, size: 1, siblings: 1 }];
-      return route.fulfill({
-        json: { keys, cursor: `c${count}`, complete: false, partial: false },
-      });
-    });
+    await own.page.route(/\/v1\/kv\//, (route) => route.fulfill({ json }));
     await own.page.goto(`${node.url}/ui`);
     const fact = own.page.locator(".fact", { hasText: "Conflicts" });
-    await fact.getByText("? 0 in 40 keys, the rest not scanned").waitFor();
+    await fact.getByText("keys").waitFor();
+    expect(await fact.locator("dd").textContent()).toBe("? 0 in 5,001 keys, the rest not scanned");
     await own.close();
   });
 
