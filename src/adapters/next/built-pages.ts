@@ -8,7 +8,7 @@
  * page is served only if it was built, or found valid, within that time.
  */
 
-import type { GetContext, PageEntry, ServerContext, SetContext } from "./page-cache.ts";
+import type { GetContext, PageEntry, ServerContext, SetContext } from "./page-types.ts";
 import { LIFE_SECONDS, type SharedStore } from "./shared-store.ts";
 import type { Invalidated, Tags } from "./tags.ts";
 

@@ -9,13 +9,15 @@
  * bucket: "shop" })`.
  */
 
-import { PageCache, type ServerContext } from "./page-cache.ts";
+import { PageCache } from "./page-cache.ts";
+import type { ServerContext } from "./page-types.ts";
 import { type NextCacheOptions, SharedStore } from "./shared-store.ts";
 import { Tags } from "./tags.ts";
 import { UseCache, type UseCacheEntry } from "./use-cache.ts";
 import { nextProcess, type World } from "./world.ts";
 
 export type * from "./page-cache.ts";
+export type * from "./page-types.ts";
 export type { NextCacheOptions } from "./shared-store.ts";
 export type { UseCacheEntry } from "./use-cache.ts";
 

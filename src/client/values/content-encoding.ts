@@ -7,7 +7,6 @@
  * as they are, as `fetch` does.
  */
 
-import { IS_WORKERD } from "../platform/web-platform.ts";
 import { ValueError } from "./errors.ts";
 
 /** Names of HTTP (RFC 9110, section 8.4.1), and what Compression Streams call the same. */
@@ -65,14 +64,15 @@ export async function decodeContent(value: Uint8Array, contentEncoding = ""): Pr
 
 /**
  * `fetch` passes zstd on unchanged where the runtime cannot decode it, as on Node 20 and 22. No runtime tells whether
- * it can, so the bytes are examined. workerd decodes only `gzip` and `br`, in that spelling.
+ * it can, so the bytes are examined. workerd decodes only `gzip` and `br`, in that spelling, and is the only
+ * runtime with `WebSocketPair`.
  *
  * @param start the first bytes of a response's body
  * @throws ValueError if they are still compressed
  */
 export function expectDecoded(start: Uint8Array, contentEncoding: string | null): void {
   if (contentEncoding === null) return;
-  const isLeft = IS_WORKERD
+  const isLeft = "WebSocketPair" in globalThis
     ? hasCompression(contentEncoding) && !/^(?:gzip|br)$/.test(contentEncoding)
     : formatOf(contentEncoding) === "zstd" && isZstdFrame(start) && !canEncode("zstd");
   if (isLeft)

@@ -332,15 +332,13 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
   });
 
   test("the overview does not count 0 conflicts after a scan that has stopped early", async () => {
-    const keys = Array.from({ length: 5001 }, (_, at) => ({ key: `k${at}`, size: 1, siblings: 1 }));
-    const json = { keys, cursor: "further", complete: false, partial: false };
-    await fetch(node.key("many", "k"), { method: "PUT", body: "tea" });
+    const rows = Array.from({ length: 6100 }, (_, at) => `{"key":"k${at}","value":"1"}`);
+    await fetch(`${node.url}/v1/import/many`, { method: "POST", body: rows.join("\n") });
     const own = await watchedPage(browser, [node.url]);
-    await own.page.route(/\/v1\/kv\//, (route) => route.fulfill({ json }));
     await own.page.goto(`${node.url}/ui`);
     const fact = own.page.locator(".fact", { hasText: "Conflicts" });
     await fact.getByText("keys").waitFor();
-    expect(await fact.locator("dd").textContent()).toBe("? 0 in 5,001 keys, the rest not scanned");
+    expect(await fact.innerText()).toMatch(/\?\s+0 in [\d,]+ keys, the rest not scanned/);
     await own.close();
   });
 
