@@ -70,246 +70,6 @@ function messageOf(thrown) {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
-// src/base/machine/this-machine.ts
-function isLoopback(host) {
-  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
-}
-function isEverywhere(host) {
-  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
-}
-function pastProxy(url) {
-  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
-  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
-}
-var HERE = { proxy: false };
-var ELSEWHERE = {};
-
-// src/base/collections/recent-reads.ts
-var RECENT_BYTES_MAX = 16 * 1024 * 1024;
-var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
-var REFRESH_SHARE = 0.75;
-var ENTRY_BYTES = 1024;
-var RECENT_BYTES_MIN = ENTRY_BYTES + RECENT_RESULT_BYTES_MAX;
-var LEVELS_MAX = 16;
-
-class Age {
-  #clock;
-  #monoMs;
-  #wallMs;
-  constructor(clock) {
-    this.#clock = clock;
-    this.#monoMs = clock.monoMs();
-    this.#wallMs = clock.wallMs();
-  }
-  get ms() {
-    return Math.max(this.#clock.monoMs() - this.#monoMs, this.#clock.wallMs() - this.#wallMs);
-  }
-  add(ms) {
-    this.#monoMs -= ms;
-    this.#wallMs -= ms;
-  }
-}
-
-class RecentReads {
-  #clock;
-  #sourceShare;
-  #newMap;
-  #entries;
-  #levels;
-  #writtenMs = -Infinity;
-  constructor(clock, sourceShare, newMap) {
-    this.#newMap = newMap;
-    this.#clock = clock;
-    this.#sourceShare = sourceShare;
-    this.#reset();
-  }
-  get isUsed() {
-    return this.#levels.length > 0;
-  }
-  read(key, level, boundMs, timeoutMs, load) {
-    const name = `${level} ${key}`;
-    const entry = this.#entries.get(name) ?? this.#add(name, level);
-    const { recent, loading } = entry;
-    const loadAnew = () => this.#load(name, entry, boundMs, timeoutMs, load);
-    const ageMs = recent?.age.ms ?? Infinity;
-    if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
-      if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
-        recent.isRefreshed = true;
-        loadAnew();
-      }
-      return recent;
-    }
-    if (loading === undefined || loading.timeoutMs !== timeoutMs || loading.age.ms > boundMs)
-      return loadAnew();
-    return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
-  }
-  async readAlone(boundMs, load) {
-    return (await load(this.#allowedMs(boundMs, this.#writtenMs))).result;
-  }
-  #allowedMs(boundMs, writtenMs) {
-    const sinceWriteMs = this.#clock.monoMs() - writtenMs;
-    return Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
-  }
-  written(key) {
-    this.#writtenMs = this.#clock.monoMs();
-    if (key === undefined)
-      this.#reset();
-    for (const level of this.#levels)
-      this.#entries.delete(`${level} ${key}`);
-  }
-  #reset() {
-    this.#entries = this.#newMap();
-    this.#levels = [];
-  }
-  #add(name, level) {
-    if (!this.#levels.includes(level)) {
-      if (this.#levels.length >= LEVELS_MAX)
-        this.#reset();
-      this.#levels.push(level);
-    }
-    const entry = { notBeforeMs: this.#writtenMs };
-    this.#entries.set(name, entry, ENTRY_BYTES);
-    return entry;
-  }
-  #load(name, entry, boundMs, timeoutMs, load) {
-    const allowedMs = this.#allowedMs(boundMs, entry.notBeforeMs);
-    const age = new Age(this.#clock);
-    age.add(allowedMs);
-    const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
-      const addedMs = Math.min(ageMs, allowedMs);
-      age.add(addedMs - allowedMs);
-      const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
-      const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
-      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
-        entry.recent = loaded;
-        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
-      }
-      return loaded;
-    });
-    const loading = entry.loading = { age, timeoutMs, recent };
-    const end = () => {
-      if (entry.loading === loading)
-        entry.loading = undefined;
-    };
-    recent.then(end, end);
-    return recent;
-  }
-}
-
-// src/client/platform/next-render.ts
-function isEdgeRuntime() {
-  return "EdgeRuntime" in globalThis;
-}
-function renders() {
-  const world = globalThis;
-  return world.fetch?.__nextGetStaticStore?.();
-}
-function isDynamicByFetch() {
-  const render = renders()?.getStore();
-  return !!render?.cacheComponentsEnabled || !!render?.fetchCache?.endsWith("no-store");
-}
-function pastNextCache({ headers }, newId) {
-  if (renders()?.getStore() === undefined)
-    return;
-  return { headers: { ...headers, "X-Nonce": newId() }, next: { internal: !isDynamicByFetch() } };
-}
-function outsideRender(work) {
-  const storage = renders();
-  return storage?.getStore() === undefined ? work() : storage.run(undefined, work);
-}
-function endsPrerender(thrown) {
-  const { digest } = Object(thrown);
-  return digest === "DYNAMIC_SERVER_USAGE" || digest === "HANGING_PROMISE_REJECTION";
-}
-
-class RenderAwareReads extends RecentReads {
-  read(key, level, boundMs, timeoutMs, load) {
-    if (isDynamicByFetch())
-      return super.read(key, level, 0, NaN, load);
-    return super.read(key, level, boundMs, timeoutMs, load);
-  }
-}
-
-// src/client/platform/web-platform.ts
-var KEY_WORDS = 4;
-var WARNINGS_MAX = 16;
-var IS_WORKERD = "WebSocketPair" in globalThis;
-var webPlatform = {
-  send: (url, request) => fetch(url, { ...request, ...pastProxy(url), ...pastNextCache(request, newIdempotencyKey) }),
-  sendWhole: isBrowser() ? sendAndTell : undefined,
-  mayResend,
-  fetchLimit: fetchLimitOf(),
-  atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
-  warn,
-  nowMs: () => performance.now(),
-  wallMs: () => outsideRender(Date.now),
-  random: () => outsideRender(Math.random),
-  randomBytes: (count) => outsideRender(() => crypto.getRandomValues(new Uint8Array(count))),
-  alarm: (ms, ring) => {
-    const timer = setTimeout(ring, ms);
-    return () => clearTimeout(timer);
-  },
-  newIdempotencyKey
-};
-function mayResend({ method, keepalive }) {
-  if ("Deno" in globalThis)
-    return true;
-  const isBun = globalThis.process?.versions?.bun !== undefined;
-  return isBun && keepalive !== false && (method === "PUT" || method === "DELETE");
-}
-function fetchLimitOf() {
-  if (isBrowser())
-    return { count: 6, name: "HTTP/1.1", isPerNode: true };
-  const { process: runtime } = globalThis;
-  if (runtime?.versions?.bun === undefined)
-    return;
-  const name = "BUN_CONFIG_MAX_HTTP_REQUESTS";
-  return { count: Number(runtime.env[name]) || 256, name, isPerNode: false };
-}
-function endOfTurn() {
-  const { setImmediate: schedule = queueMicrotask } = globalThis;
-  return (run) => void (isEdgeRuntime() ? queueMicrotask : schedule)(run);
-}
-var warnings = new Set;
-function warn(message) {
-  if (warnings.has(message) || warnings.size >= WARNINGS_MAX)
-    return;
-  warnings.add(message);
-  console.warn(`hutch: ${message}`);
-}
-function isBrowser() {
-  const { navigator, XMLHttpRequest } = globalThis;
-  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
-}
-function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
-  const request = new globalThis.XMLHttpRequest;
-  onSent(0);
-  const answered = new Promise((resolve, reject) => {
-    request.open(method, url);
-    for (const [name, value] of Object.entries(headers))
-      request.setRequestHeader(name, value);
-    request.upload.onprogress = ({ loaded }) => onSent(loaded);
-    request.onload = resolve;
-    request.onerror = () => reject(new TypeError("the connection failed"));
-    signal?.addEventListener("abort", () => {
-      request.abort();
-      reject(signal.reason);
-    });
-    request.send(body);
-  });
-  return answered.then(() => answerOf(request));
-}
-function answerOf(request) {
-  const { status, response } = request;
-  const headers = new Headers;
-  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
-    headers.append(name, value);
-  return new Response(status === 204 ? null : response, { status, headers });
-}
-function newIdempotencyKey() {
-  return outsideRender(() => crypto.getRandomValues(new Uint32Array(KEY_WORDS))).join("_");
-}
-
 // src/base/text/repeat-advice.ts
 var REPEAT_ADVICE = "; repeat the same call with { idempotencyKey: error.idempotencyKey }, " + "at most nine minutes after the first call";
 function withoutAdvice(thrown) {
@@ -413,7 +173,7 @@ async function decodeContent(value, contentEncoding = "") {
 function expectDecoded(start, contentEncoding) {
   if (contentEncoding === null)
     return;
-  const isLeft = IS_WORKERD ? hasCompression(contentEncoding) && !/^(?:gzip|br)$/.test(contentEncoding) : formatOf(contentEncoding) === "zstd" && isZstdFrame(start) && !canEncode("zstd");
+  const isLeft = "WebSocketPair" in globalThis ? hasCompression(contentEncoding) && !/^(?:gzip|br)$/.test(contentEncoding) : formatOf(contentEncoding) === "zstd" && isZstdFrame(start) && !canEncode("zstd");
   if (isLeft)
     throw new ValueError(`Cannot read the value: it is stored as "${contentEncoding}", which this runtime does not decode; store it ` + "as gzip, or use Node 24 or Bun");
 }
@@ -1330,6 +1090,246 @@ function codeOf(thrown) {
 function certificateRemedy(thrown) {
   const code = codeOf(thrown);
   return UNTRUSTED.test(code) ? TRUST_REMEDY : REMEDIES[code] ?? "";
+}
+
+// src/base/machine/this-machine.ts
+function isLoopback(host) {
+  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
+}
+function isEverywhere(host) {
+  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
+}
+function pastProxy(url) {
+  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
+  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
+}
+var HERE = { proxy: false };
+var ELSEWHERE = {};
+
+// src/base/collections/recent-reads.ts
+var RECENT_BYTES_MAX = 16 * 1024 * 1024;
+var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
+var REFRESH_SHARE = 0.75;
+var ENTRY_BYTES = 1024;
+var RECENT_BYTES_MIN = ENTRY_BYTES + RECENT_RESULT_BYTES_MAX;
+var LEVELS_MAX = 16;
+
+class Age {
+  #clock;
+  #monoMs;
+  #wallMs;
+  constructor(clock) {
+    this.#clock = clock;
+    this.#monoMs = clock.monoMs();
+    this.#wallMs = clock.wallMs();
+  }
+  get ms() {
+    return Math.max(this.#clock.monoMs() - this.#monoMs, this.#clock.wallMs() - this.#wallMs);
+  }
+  add(ms) {
+    this.#monoMs -= ms;
+    this.#wallMs -= ms;
+  }
+}
+
+class RecentReads {
+  #clock;
+  #sourceShare;
+  #newMap;
+  #entries;
+  #levels;
+  #writtenMs = -Infinity;
+  constructor(clock, sourceShare, newMap) {
+    this.#newMap = newMap;
+    this.#clock = clock;
+    this.#sourceShare = sourceShare;
+    this.#reset();
+  }
+  get isUsed() {
+    return this.#levels.length > 0;
+  }
+  read(key, level, boundMs, timeoutMs, load) {
+    const name = `${level} ${key}`;
+    const entry = this.#entries.get(name) ?? this.#add(name, level);
+    const { recent, loading } = entry;
+    const loadAnew = () => this.#load(name, entry, boundMs, timeoutMs, load);
+    const ageMs = recent?.age.ms ?? Infinity;
+    if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
+      if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
+        recent.isRefreshed = true;
+        loadAnew();
+      }
+      return recent;
+    }
+    if (loading === undefined || loading.timeoutMs !== timeoutMs || loading.age.ms > boundMs)
+      return loadAnew();
+    return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
+  }
+  async readAlone(boundMs, load) {
+    return (await load(this.#allowedMs(boundMs, this.#writtenMs))).result;
+  }
+  #allowedMs(boundMs, writtenMs) {
+    const sinceWriteMs = this.#clock.monoMs() - writtenMs;
+    return Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
+  }
+  written(key) {
+    this.#writtenMs = this.#clock.monoMs();
+    if (key === undefined)
+      this.#reset();
+    for (const level of this.#levels)
+      this.#entries.delete(`${level} ${key}`);
+  }
+  #reset() {
+    this.#entries = this.#newMap();
+    this.#levels = [];
+  }
+  #add(name, level) {
+    if (!this.#levels.includes(level)) {
+      if (this.#levels.length >= LEVELS_MAX)
+        this.#reset();
+      this.#levels.push(level);
+    }
+    const entry = { notBeforeMs: this.#writtenMs };
+    this.#entries.set(name, entry, ENTRY_BYTES);
+    return entry;
+  }
+  #load(name, entry, boundMs, timeoutMs, load) {
+    const allowedMs = this.#allowedMs(boundMs, entry.notBeforeMs);
+    const age = new Age(this.#clock);
+    age.add(allowedMs);
+    const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
+      const addedMs = Math.min(ageMs, allowedMs);
+      age.add(addedMs - allowedMs);
+      const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
+      const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
+      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
+        entry.recent = loaded;
+        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
+      }
+      return loaded;
+    });
+    const loading = entry.loading = { age, timeoutMs, recent };
+    const end = () => {
+      if (entry.loading === loading)
+        entry.loading = undefined;
+    };
+    recent.then(end, end);
+    return recent;
+  }
+}
+
+// src/client/platform/next-render.ts
+function isEdgeRuntime() {
+  return "EdgeRuntime" in globalThis;
+}
+function renders() {
+  const world = globalThis;
+  return world.fetch?.__nextGetStaticStore?.();
+}
+function isDynamicByFetch() {
+  const render = renders()?.getStore();
+  return !!render?.cacheComponentsEnabled || !!render?.fetchCache?.endsWith("no-store");
+}
+function pastNextCache({ headers }, newId) {
+  if (renders()?.getStore() === undefined)
+    return;
+  return { headers: { ...headers, "X-Nonce": newId() }, next: { internal: !isDynamicByFetch() } };
+}
+function outsideRender(work) {
+  const storage = renders();
+  return storage?.getStore() === undefined ? work() : storage.run(undefined, work);
+}
+function endsPrerender(thrown) {
+  const { digest } = Object(thrown);
+  return digest === "DYNAMIC_SERVER_USAGE" || digest === "HANGING_PROMISE_REJECTION";
+}
+
+class RenderAwareReads extends RecentReads {
+  read(key, level, boundMs, timeoutMs, load) {
+    if (isDynamicByFetch())
+      return super.read(key, level, 0, NaN, load);
+    return super.read(key, level, boundMs, timeoutMs, load);
+  }
+}
+
+// src/client/platform/web-platform.ts
+var KEY_WORDS = 4;
+var WARNINGS_MAX = 16;
+var IS_WORKERD = "WebSocketPair" in globalThis;
+var webPlatform = {
+  send: (url, request) => fetch(url, { ...request, ...pastProxy(url), ...pastNextCache(request, newIdempotencyKey) }),
+  sendWhole: isBrowser() ? sendAndTell : undefined,
+  mayResend,
+  fetchLimit: fetchLimitOf(),
+  atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
+  warn,
+  nowMs: () => performance.now(),
+  wallMs: () => outsideRender(Date.now),
+  random: () => outsideRender(Math.random),
+  randomBytes: (count) => outsideRender(() => crypto.getRandomValues(new Uint8Array(count))),
+  alarm: (ms, ring) => {
+    const timer = setTimeout(ring, ms);
+    return () => clearTimeout(timer);
+  },
+  newIdempotencyKey
+};
+function mayResend({ method, keepalive }) {
+  if ("Deno" in globalThis)
+    return true;
+  const isBun = globalThis.process?.versions?.bun !== undefined;
+  return isBun && keepalive !== false && (method === "PUT" || method === "DELETE");
+}
+function fetchLimitOf() {
+  if (isBrowser())
+    return { count: 6, name: "HTTP/1.1", isPerNode: true };
+  const { process: runtime } = globalThis;
+  if (runtime?.versions?.bun === undefined)
+    return;
+  const name = "BUN_CONFIG_MAX_HTTP_REQUESTS";
+  return { count: Number(runtime.env[name]) || 256, name, isPerNode: false };
+}
+function endOfTurn() {
+  const { setImmediate: schedule = queueMicrotask } = globalThis;
+  return (run) => void (isEdgeRuntime() ? queueMicrotask : schedule)(run);
+}
+var warnings = new Set;
+function warn(message) {
+  if (warnings.has(message) || warnings.size >= WARNINGS_MAX)
+    return;
+  warnings.add(message);
+  console.warn(`hutch: ${message}`);
+}
+function isBrowser() {
+  const { navigator, XMLHttpRequest } = globalThis;
+  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
+}
+function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
+  const request = new globalThis.XMLHttpRequest;
+  onSent(0);
+  const answered = new Promise((resolve, reject) => {
+    request.open(method, url);
+    for (const [name, value] of Object.entries(headers))
+      request.setRequestHeader(name, value);
+    request.upload.onprogress = ({ loaded }) => onSent(loaded);
+    request.onload = resolve;
+    request.onerror = () => reject(new TypeError("the connection failed"));
+    signal?.addEventListener("abort", () => {
+      request.abort();
+      reject(signal.reason);
+    });
+    request.send(body);
+  });
+  return answered.then(() => answerOf(request));
+}
+function answerOf(request) {
+  const { status, response } = request;
+  const headers = new Headers;
+  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
+    headers.append(name, value);
+  return new Response(status === 204 ? null : response, { status, headers });
+}
+function newIdempotencyKey() {
+  return outsideRender(() => crypto.getRandomValues(new Uint32Array(KEY_WORDS))).join("_");
 }
 
 // src/client/transport/running-call.ts

@@ -72,9 +72,10 @@ export async function decodeContent(value: Uint8Array, contentEncoding = ""): Pr
  */
 export function expectDecoded(start: Uint8Array, contentEncoding: string | null): void {
   if (contentEncoding === null) return;
-  const isLeft = "WebSocketPair" in globalThis
-    ? hasCompression(contentEncoding) && !/^(?:gzip|br)$/.test(contentEncoding)
-    : formatOf(contentEncoding) === "zstd" && isZstdFrame(start) && !canEncode("zstd");
+  const isLeft =
+    "WebSocketPair" in globalThis
+      ? hasCompression(contentEncoding) && !/^(?:gzip|br)$/.test(contentEncoding)
+      : formatOf(contentEncoding) === "zstd" && isZstdFrame(start) && !canEncode("zstd");
   if (isLeft)
     throw new ValueError(
       `Cannot read the value: it is stored as "${contentEncoding}", which this runtime does not decode; store it ` +

@@ -8,12 +8,14 @@
 * The nodes are those of `HUTCH_URL`. For more, a file of your own: `export default nextCache({
 * bucket: "shop" })`.
 */
-import { PageCache, type ServerContext } from "./page-cache.js";
+import { PageCache } from "./page-cache.js";
+import type { ServerContext } from "./page-types.js";
 import { type NextCacheOptions } from "./shared-store.js";
 import { Tags } from "./tags.js";
 import { UseCache, type UseCacheEntry } from "./use-cache.js";
 import { type World } from "./world.js";
 export type * from "./page-cache.js";
+export type * from "./page-types.js";
 export type { NextCacheOptions } from "./shared-store.js";
 export type { UseCacheEntry } from "./use-cache.js";
 /** `cacheHandler` wants a class, `cacheHandlers` an object: this is a class that has the object's functions, too. */

@@ -1,6 +1,6 @@
 /** The process that Next.js runs in. The only file of `hutch/next` that names it; tests have a world of their own. */
 import type { Send } from "../../client/index.js";
-import type { GetContext, PageEntry, ServerContext } from "./page-cache.js";
+import type { GetContext, PageEntry, ServerContext } from "./page-types.js";
 export interface World {
 	/** Since 1970, by the clock that Next.js stamps its entries with. */
 	nowMs(): number;
