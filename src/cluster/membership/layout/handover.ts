@@ -29,6 +29,7 @@
  */
 import { EMPTY_BYTES, prefixSuccessor } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/errors.ts";
+import type { NodeId } from "../../../gossip/member.ts";
 import { bucketNameOf, bucketPrefix, internalKeyOf } from "../../../ring/partition.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import type { AntiEntropy } from "../../repair/anti-entropy/anti-entropy.ts";
