@@ -1,5 +1,6 @@
 /** Clients that each write keys of their own, one call after another, as an application writes a session. */
 import { utf8 } from "../../base/bytes.ts";
+import { CorruptionError, attempt } from "../../base/errors.ts";
 import { Prng } from "../../base/prng.ts";
 import { History } from "../../checkers/history.ts";
 import { checkSoleWriters, coordinatorOf, SOLE_WRITER } from "../../checkers/sole-writer.ts";
@@ -65,7 +66,10 @@ export class SoleWriters implements WorkloadRun, ClientWorld {
       .filter((index) => cluster.isStarted(index))
       .map((index) => cluster.clusterOf(index).local)
       .filter(({ id, buckets, view, cluster: { replicaSets, steadiness } }) => {
-        const { owners } = replicaSets.of(buckets.placeOf(buckets.get(BUCKET.name), key));
+        // A node whose record of the bucket is damaged coordinates none of its writes.
+        const bucket = attempt(CorruptionError, () => buckets.get(BUCKET.name));
+        if (bucket === undefined) return false;
+        const { owners } = replicaSets.of(buckets.placeOf(bucket, key));
         return owners[0] === id && steadiness.isSteadyCoordinator(view);
       })
       .map(({ id }) => id);
