@@ -61,6 +61,7 @@ export const INVARIANTS: Readonly<Record<string, string>> = {
   "disk space": "tables and blobs take at most 1.3 times their live bytes, plus one table",
   "healthy majority": "one faulty node does not take the other nodes out of service",
   "automatic removal": "a host that is cut off acknowledges no write that its removal destroys",
+  "always down": "no acknowledged write is lost while one member after the other dies",
   "full disks": "a full node serves reads, and expired values give its space back",
   rest: "the cluster forms, follows each change, and comes to rest in time",
   healing: "data lost to disk damage is fetched from other replicas",

@@ -378,6 +378,8 @@ test("merging an exported state twice writes once, and into another bucket it is
   await node.put("k", "1");
   await node.put("k", "2");
   for await (const exported of node.clients.listings.export("demo", new Uint8Array(0))) {
+    // The first import into a bucket stores its mark.
+    await node.clients.keys.importMerge("demo", { ...exported, key: utf8("a") });
     const before = node.opened.store.stats().lastSequence;
     await node.clients.keys.importMerge("demo", exported);
     expect(node.opened.store.stats().lastSequence).toBe(before);

@@ -31,7 +31,7 @@ function handoverOf(store: Store): Handover {
     parameters: NODE_PARAMETERS,
     clock: new ManualClock(),
     identity: { q: 2 },
-    view: { holders: (partition: number) => (partition === DROPPED ? [] : ["self"]) },
+    view: { layouts: [], holders: (partition: number) => (partition === DROPPED ? [] : ["self"]) },
     cluster: { copies: { all: () => [3] }, leftOver: new LeftOver() },
     work: { pace: { rest: () => Promise.resolve() } },
     data: { replica: { name: { renew: () => undefined } } },
