@@ -7,6 +7,7 @@ import { recordOf } from "../../src/causality/record.ts";
 import { DotBook } from "../../src/checkers/dots.ts";
 import type { Seen } from "../../src/checkers/history.ts";
 import { SimCrash } from "../../src/simulated-world/crash.ts";
+import { STEADY_AFTER_MS } from "../../src/cluster/local/node/steadiness.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { DiskLosses } from "../../src/simulator/disk-losses.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
@@ -77,14 +78,17 @@ function broughtBackFrom(source: string): Story {
   return story;
 }
 
-/** `kill` ends n1 while it coordinates writes that no other replica has. Their keys are deleted before it is back. */
+/**
+ * `kill` ends n1 while it coordinates writes that no other replica has. Their keys are deleted before it is back.
+ * Beside a node of the previous release they have no write ids, and so return.
+ */
 function returnAfter(kill: (cluster: SimCluster) => void): void {
   const plan = drawPlan(1, { features: ["keys"], nodes: 4, faults: [], changes: [] });
-  const stage = new Stage({ ...plan, olderNodes: [], knobs: {}, distanceMs: 0 }, {}, true);
+  const stage = new Stage({ ...plan, olderNodes: [1], knobs: {}, distanceMs: 0 }, {}, true);
   const cluster = stage.cluster.form();
   const { world } = cluster;
   stage.makeBuckets([SHARED]);
-  world.run(2000);
+  world.run(STEADY_AFTER_MS + 2000);
   const client = LedgerClient.of(stage, { name: "keys", chance: "1" }, "written once");
   const put = (key: string) => client.put(SHARED.name, key, { node: 3 });
   ok(world.runUntil(put("calm")).isSingle);

@@ -6,8 +6,7 @@ const file = "cluster/whole-buckets/deletion/deletion-run.ts";
 const FOLDER = "cluster/whole-buckets/deletion/";
 const WAITING = "simulator/outages/waiting-deletion.test.ts";
 const WAITS = "a deletion waits for a silent member, and then deletes the keys of its hints";
-const spares = (what: string): string =>
-  `the late pass spares the key of ${what} that the job's node has missed`;
+const SPARES_MISSED = "the late pass spares the key of";
 
 export const PREFIX_DELETIONS: readonly PlantedBug[] = [
   bugOfTest(
@@ -25,13 +24,13 @@ export const PREFIX_DELETIONS: readonly PlantedBug[] = [
   bugOfTest(
     "late-pass-takes-imports",
     "The late pass of a deletion takes a key that was restored after the job began.",
-    [WAITING, spares("a restore")],
+    [WAITING, SPARES_MISSED],
     [`${FOLDER}late-pass`, "untilHlc > startHlc", "untilHlc < 0"],
   ),
   bugOfTest(
     "late-pass-takes-long-imports",
     "The late pass asks for no marks before it deletes a key outside a page.",
-    [WAITING, spares("an import of a long value")],
+    [WAITING, SPARES_MISSED],
     [
       `${FOLDER}deletion-run`,
       "    if (!(await this.#mayDelete())) return;\n    const deletion",
@@ -41,7 +40,7 @@ export const PREFIX_DELETIONS: readonly PlantedBug[] = [
   bugOfTest(
     "import-mark-not-durable",
     "A member acknowledges the mark of an import without storing it.",
-    [WAITING, spares("an import")],
+    [WAITING, SPARES_MISSED],
     [
       "cluster/local/node/import-marks",
       "this.#raiseIn(batch, bucket, untilHlc);",

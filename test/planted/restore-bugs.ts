@@ -117,7 +117,7 @@ export const RESTORES: readonly PlantedBug[] = [
   bugOfTest(
     "point-follows-reverted-volume",
     "A node whose volume was reverted believes a lost position once it has written as much again.",
-    ["simulator/backups/recovery-points.test.ts", "ends its chain after further writes"],
+    ["simulator/backups/recovery-points.test.ts", "is reverted in place ends its chain"],
     [
       "cluster/whole-buckets/watching/known-starts",
       "starts[at + 1]?.sequence ?? Infinity",

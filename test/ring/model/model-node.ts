@@ -3,6 +3,7 @@
  * the rest of a node. A crash stops its clock, so nothing that it waits for ever returns.
  */
 import { HutchError } from "../../../src/base/errors.ts";
+import { Downtimes } from "../../../src/cluster/local/node/downtimes.ts";
 import { NodeEvents } from "../../../src/cluster/local/node/node-events.ts";
 import { ClusterView } from "../../../src/cluster/local/view/cluster-view.ts";
 import { LayoutManager } from "../../../src/cluster/membership/layout/layout-manager.ts";
@@ -110,6 +111,7 @@ export class ModelNode {
         owedPartitions: new Set(),
       },
     };
+    Object.assign(parts.cluster, { downtimes: new Downtimes(parts as never, this as never) });
     return Object.defineProperty(parts, "view", { get: () => this.view });
   }
 

@@ -364,10 +364,15 @@ test("import: no owner in time is an error, and what cannot be read is 400", () 
   const [a, b, c] = start(3);
   a.put("k", "v");
   const entry = exported(a, "k");
+  const outcome = () => codeOf(() => cluster.run(a.clients.keys.importMerge("demo", entry)));
+  // Half of the members have to store the mark of an import before its first key is sent.
   for (const node of [b, c]) node.fault = "lost";
-  expect(codeOf(() => cluster.run(a.clients.keys.importMerge("demo", entry)))).toBe(
-    "write-indeterminate",
-  );
+  expect(outcome()).toBe("unavailable");
+  for (const node of [b, c]) node.fault = undefined;
+  cluster.pass(5000);
+  expect(outcome()).toBe("accepted");
+  for (const node of [b, c]) node.fault = "lost";
+  expect(outcome()).toBe("write-indeterminate");
   const broken = { key: utf8("k"), record: { entries: 7 } };
   expect(codeOf(() => cluster.run(a.clients.keys.importMerge("demo", broken)))).toBe("bad-request");
 });
