@@ -44,9 +44,9 @@ test("a deleted key stays absent when a paused coordinator returns with its copy
   expect([run("GET", "k"), run("DEL", "k")]).toEqual(["v", 1]);
   cluster.pass(20_000);
   cluster.serving(first);
-  expect(stored()).toEqual(["-", "v"]);
+  expect(stored()).toEqual(["-"]);
   expect(run("GET", "k")).toBeNull();
-  expect(sim.request(third.index, "/v1/kv/demo/k").status).toBe(300);
+  expect(sim.request(third.index, "/v1/kv/demo/k").status).toBe(404);
 });
 
 const CAUSES = ["a delete", "an expiry"];
@@ -168,6 +168,11 @@ test.each(["from its start", "after a step"])(
     expect(run("DEL", "k")).toBe(1);
     sim.crash(first.index);
     cluster.pass(100);
+    // Its read before the write would find the delete.
+    cluster.intercept = ({ from, to, request }) =>
+      (from === second && request.kind === "read") || (to === second && request.kind === "merge")
+        ? "lost"
+        : undefined;
     expect(run("SET", "k", "new")).toBe("OK");
     cluster.intercept = undefined;
     expect([third.stored("k"), run("GET", "k")]).toEqual([["-", "new"], "new"]);

@@ -97,6 +97,12 @@ testUnless(lackingHistory(RELEASE))(
         await expectAfterDuplicate("b", "upgraded", "new");
         await expectAfterDuplicate("linked", "older", "new and twice");
         expect((await link("b")).stderr).toContain("a node there runs an older version");
+        // The addresses of the existing link may still change.
+        const body = JSON.stringify({
+          links: [`${far.url(0)},${far.url(0).replace("127.0.0.1", "localhost")}`],
+        });
+        const moved = await fetch(`${cluster.url(0)}/v1/buckets/linked`, { method: "PATCH", body });
+        expect([moved.status, await moved.text()]).toEqual([200, expect.any(String)]);
 
         await far.kill(0, "SIGTERM");
         farProgram = ROOT;

@@ -205,12 +205,18 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     await Promise.all(added.map((link) => this.#expectReady(bucketName, link, isMerging)));
   }
 
+  /** A bucket that is linked to an older cluster has none, so the addresses of that link may change. */
+  #mayHoldWriteIds(bucketName: string): boolean {
+    const links = this.#table.of(bucketName);
+    return this.#node.upgrade.isFinished && links.every(({ far }) => far.readsWriteIds);
+  }
+
   async #expectReady(bucketName: string, link: string, isMerging: boolean): Promise<void> {
     const { outbound } = this.#node.ports;
     const far = new FarCluster(this.#node, outbound!, bucketName, link, undefined);
     far.greetings.stop();
     const greeting = await far.greet(!isMerging);
-    if (greeting !== undefined && this.#node.upgrade.isFinished && !far.readsWriteIds)
+    if (greeting !== undefined && this.#mayHoldWriteIds(bucketName) && !far.readsWriteIds)
       throw new HutchError(
         "link-conflict",
         `Cannot link bucket "${bucketName}" to ${link}: a node there runs an older version, ` +

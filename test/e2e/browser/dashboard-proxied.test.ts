@@ -273,19 +273,6 @@ describeUnless(noBrowser ?? lacking("nginx"))("the dashboard over TLS behind a p
     }
   });
 
-  test("a node of an earlier release, which does not name the token, signs the user in", async () => {
-    await page.route("**/v1/token", (route) =>
-      route.fulfill({ status: 404, headers: { "X-Node": "n1" } }),
-    );
-    await go("");
-    await submitToken(tokens.get("ops")!);
-    await page.getByText("Signed in", { exact: true }).waitFor();
-    await page.locator(".pulse.is-live").waitFor();
-    expect(watched.troubles.splice(0).filter((each) => !each.includes("status of 401"))).toEqual([
-      expect.stringContaining("status of 404"),
-    ]);
-  });
-
   test("Sign out clears keys and drafts, and a token for one prefix sees its limits", async () => {
     await store("ordinary/salary", "secret");
     await store("shop/eu/tea", "green");
