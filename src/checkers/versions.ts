@@ -75,11 +75,14 @@ class KeyJudge {
   private readonly replaced: ReadonlyMap<Operation, Seen>;
   private readonly byValue = new Map<string, Operation>();
   private readonly amnesty: Amnesty | undefined;
+  readonly #shownByValue: ReadonlyMap<string | undefined, readonly Version[]>;
 
   constructor(key: string, operations: readonly Operation[], amnesty: Amnesty | undefined) {
     this.key = key;
     this.amnesty = amnesty;
     this.writes = operations.filter(isWrite);
+    const shown = operations.filter(({ kind }) => kind === "get").flatMap(({ versions }) => versions);
+    this.#shownByValue = Map.groupBy(shown, ({ value }) => value);
     this.replaced = new Map(this.writes.map((write) => [write, replacedBy(write)]));
     for (const write of this.writes) if (write.kind === "put") this.byValue.set(write.value, write);
   }
@@ -203,9 +206,16 @@ class KeyJudge {
     if (other.outcome === "fail") return false;
     const mayHaveMet = lastChanceMs(other) >= write.startMs;
     if (other.bucket.conflicts === "lww") return mayHaveMet || isLaterInLww(other, write);
-    if (other.given !== undefined) return covers(other.given, write.dot);
+    const { given } = other;
+    if (given !== undefined) return this.#dotsOf(write).some((dot) => covers(given, dot));
     if (other.kind === "put" && other.bucket.blindPut === "sibling") return false;
     return mayHaveMet || covers(this.replaced.get(other)!, write.dot);
+  }
+
+  /** A write that two coordinators have stored has two dots, and whatever replaces one replaces both. */
+  #dotsOf(write: Operation): readonly string[] {
+    const shown = write.kind === "put" ? this.#shownByValue.get(write.value) : undefined;
+    return [write.dot, ...(shown ?? []).map(({ dot }) => dot)];
   }
 
   private checkReplaced(read: Operation, write: Operation): void {

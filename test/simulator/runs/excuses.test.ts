@@ -56,7 +56,7 @@ describe("the ledger", () => {
     const { stage, client, run, faultOf } = ledger();
     stage.cluster.world.network.disturb({ delayMs: 60 });
     const entry = run(client.put(SHARED.name, "slow", { ttlMs: 2000 }));
-    expect(entry.isSingle).toBe(false);
+    expect(client.hadOneCoordinator(entry.sentMs)).toBe(false);
     expect(faultOf(entry, [entry.value], 2500)).toBeUndefined();
     expect(faultOf(entry, [entry.value], 3500)).toContain("has the key that ended");
     run(client.touch(entry, 8000));
