@@ -81,7 +81,9 @@ class KeyJudge {
     this.key = key;
     this.amnesty = amnesty;
     this.writes = operations.filter(isWrite);
-    const shown = operations.filter(({ kind }) => kind === "get").flatMap(({ versions }) => versions);
+    const shown = operations
+      .filter(({ kind }) => kind === "get")
+      .flatMap(({ versions }) => versions);
     this.#shownByValue = Map.groupBy(shown, ({ value }) => value);
     this.replaced = new Map(this.writes.map((write) => [write, replacedBy(write)]));
     for (const write of this.writes) if (write.kind === "put") this.byValue.set(write.value, write);
