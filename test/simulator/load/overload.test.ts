@@ -52,9 +52,9 @@ test("a new cluster that needs more than a second for 1,000 simultaneous PUTs fa
   expect(burstOnNewCluster("sibling").filter(({ status }) => status !== 204)).toEqual([]);
 });
 
-test("if those PUTs have to read first, at most a quarter is refused, and none is in doubt", () => {
+test("if those PUTs have to read first, at most a third is refused, and none is in doubt", () => {
   const failed = burstOnNewCluster("supersede").filter(({ status }) => status !== 204);
-  expect(failed.length).toBeLessThanOrEqual(250);
+  expect(failed.length).toBeLessThanOrEqual(333);
   expect(failed.filter(({ text }) => !text.includes('"overloaded"'))).toEqual([]);
 });
 

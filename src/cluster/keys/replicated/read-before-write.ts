@@ -19,7 +19,7 @@ import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 
-type NodeParts = NodeWith<"store" | "config" | "clock" | "cluster" | "data" | "work" | "nowMs">;
+type NodeParts = NodeWith<"store" | "clock" | "cluster" | "data" | "work" | "nowMs">;
 
 const AGAIN_MS = 25;
 
@@ -113,10 +113,7 @@ export class ReadBeforeWrite {
   async #readQuorum(write: PendingWrite, halfTimeMs: number): Promise<Uint8Array | undefined> {
     const { place, request } = write;
     const isOptional = this.#isOptional(write);
-    const { clock, config } = this.#node;
-    // Replicas that are all slow need the rest of the time for the write itself.
-    const optionalUntilMs = Math.min(halfTimeMs, clock.monoMs() + config.replicaTimeoutMs);
-    const deadlineMonoMs = isOptional ? optionalUntilMs : write.deadlineMonoMs;
+    const deadlineMonoMs = isOptional ? halfTimeMs : write.deadlineMonoMs;
     const { n, isSloppy } = request.consistency;
     const r = quorumOf(n);
     const pr = isSloppy && !dependsOnStored(request) ? 0 : r;
@@ -134,7 +131,7 @@ export class ReadBeforeWrite {
       if (thrown.code !== "read-timeout" || request.consistency.w === 1) return undefined;
     }
     // The write would wait for the same links, and then succeed without having read.
-    if (isOptional && clock.monoMs() >= optionalUntilMs) return undefined;
+    const { clock } = this.#node;
     if (clock.monoMs() + AGAIN_MS >= halfTimeMs) return undefined;
     await clock.sleep(AGAIN_MS);
     return this.#readQuorum(write, halfTimeMs);
