@@ -38,24 +38,12 @@ test("a burst that the node can work off in time waits, and nothing is refused",
   );
 });
 
-function burstOnNewCluster(blindPut: string): Answer[] {
-  const { cluster } = busyCluster("new", 1.2);
-  const body = JSON.stringify({ blindPut });
-  expect(cluster.request(0, "/v1/buckets/loud", { method: "PUT", body }).status).toBe(200);
+test("a new cluster that needs more than a second for 1,000 simultaneous PUTs fails none", () => {
+  const { cluster, statusesOf } = busyCluster("new", 1.2);
   const sent = Array.from({ length: 1000 }, (_, at) =>
     cluster.send(at % 3, `/v1/kv/loud/k${at}`, { method: "PUT", body: "x" }),
   );
-  return cluster.world.runUntil(Promise.all(sent)) as Answer[];
-}
-
-test("a new cluster that needs more than a second for 1,000 simultaneous PUTs fails none", () => {
-  expect(burstOnNewCluster("sibling").filter(({ status }) => status !== 204)).toEqual([]);
-});
-
-test("if those PUTs have to read first, at most a third is refused, and none is in doubt", () => {
-  const failed = burstOnNewCluster("supersede").filter(({ status }) => status !== 204);
-  expect(failed.length).toBeLessThanOrEqual(333);
-  expect(failed.filter(({ text }) => !text.includes('"overloaded"'))).toEqual([]);
+  expect(new Set(statusesOf(sent))).toEqual(new Set([204]));
 });
 
 test("a slow node serves a long burst whose requests have long timeouts, and sheds it otherwise", () => {

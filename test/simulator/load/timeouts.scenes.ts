@@ -1,5 +1,4 @@
 /** Scenarios in which a timeout could cause more work or a longer outage. Each returns what is wrong, "" for nothing. */
-import { STEADY_AFTER_MS } from "../../../src/cluster/local/node/steadiness.ts";
 import { UNACKNOWLEDGED_KEYS_MAX } from "../../../src/cluster/repair/handoff/unacknowledged-keys.ts";
 import { SHARE_MIN } from "../../../src/cluster/peers/pacing/background-pace.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
@@ -78,8 +77,6 @@ function distantReplicas(seed: number): string {
   const cluster = clusterOf(seed);
   cluster.request(0, "/v1/kv/b/k", PUT);
   const minter = cluster.ownersOf("b", "k")[0]!;
-  // Until then it would spend half of its time on a read.
-  cluster.world.run(STEADY_AFTER_MS + 1000);
   cluster.world.network.disturb({ delayMs: 300 });
   const { status } = cluster.request(minter, "/v1/kv/b/k", PUT);
   return unless(status === 204, { status });

@@ -62,6 +62,8 @@ export interface ReadOptions {
   readonly isSatisfied?: ((record: Record) => boolean) | undefined;
   /** A client will see the state, so it is written back under every active layout. */
   readonly isForClient?: boolean;
+  /** Asks as a write does: all replicas at once, and a slow reply still counts. No single busy replica delays it. */
+  readonly isEager?: boolean;
   readonly trace?: TraceContext | undefined;
   readonly waits?: WaitObserver | undefined;
 }
@@ -154,7 +156,8 @@ export class ReadOperation implements Expiring {
       return this.waiter.reject(unavailable("read", this.candidates.length, r));
     this.shared.hedges.earn(HEDGE_SHARE);
     try {
-      for (let asked = 0; asked < r; asked++) this.askNext(this.startedMs);
+      const firstCount = this.options.isEager === true ? this.candidates.length : r;
+      for (let asked = 0; asked < firstCount; asked++) this.askNext(this.startedMs);
     } catch (thrown) {
       if (this.isDone) throw thrown;
       this.reject(thrown);
@@ -220,16 +223,14 @@ export class ReadOperation implements Expiring {
       trace: options.trace,
     } as const;
     const { replicaTimeoutMs } = node.config;
-    const timeoutMs = Math.min(
-      timeoutForReading(replicaTimeoutMs, this.place.bucket.properties),
-      leftMs,
-    );
+    const attemptMs = timeoutForReading(replicaTimeoutMs, this.place.bucket.properties);
+    const timeoutMs = options.isEager === true ? leftMs : Math.min(attemptMs, leftMs);
     const remote = new RemoteRead(this, replica, own);
     node.cluster.relay.send(replica.node, message, timeoutMs, "replica", remote);
     if (timeoutMs > replicaTimeoutMs) this.askNextUnless(remote, nowMs + replicaTimeoutMs);
   }
 
-  /** A replica that may be sending a large value keeps its time. It may also be dead, so the next one is asked too. */
+  /** A replica that has a longer timeout may also be dead, so the next one is asked too. */
   private askNextUnless(remote: RemoteRead, repliesByMs: number): void {
     remote.cancelAlarm = this.node.work.deadlines.alarm(repliesByMs, () => {
       if (!this.isDone) this.askNext();

@@ -122,7 +122,8 @@ export class ReadBeforeWrite {
     const dots = this.#seenBefore(write);
     const outlivedHlc = pr === r ? this.#shared.sessions.outlivedHlc() : 0;
     const isSatisfied = (record: Record): boolean => satisfies(record, dots, outlivedHlc);
-    const options = { consistency, deadlineMonoMs, timeoutMs, isSatisfied, trace, waits };
+    const isEager = isOptional;
+    const options = { consistency, deadlineMonoMs, timeoutMs, isSatisfied, isEager, trace, waits };
     try {
       return (await gatherQuorum(this.#shared, place, options)).value;
     } catch (thrown) {

@@ -76,6 +76,9 @@ class Share implements Waiter<PeerReply> {
   wasResent = false;
   /** The write has outlasted the first attempt. */
   isNeeded = false;
+  /** Its node was marked down during an attempt, whose outcome no longer counts. */
+  isAbandoned = false;
+  stopWatching: (() => void) | undefined = undefined;
   readonly #replication: Replication;
 
   constructor(replication: Replication, replica: ActingReplica) {
@@ -84,11 +87,15 @@ class Share implements Waiter<PeerReply> {
   }
 
   resolve(reply: PeerReply): void {
+    this.stopWatching?.();
+    if (this.isAbandoned) return;
     if (this.replica.isSelf) this.#replication.storedHere(this.replica);
     else this.#replication.answered(this.replica, reply);
   }
 
   reject(thrown: unknown): void {
+    this.stopWatching?.();
+    if (this.isAbandoned) return;
     if (this.replica.isSelf) this.#replication.failedHere(this.replica, thrown);
     else this.#replication.unanswered(this, thrown);
   }
@@ -328,8 +335,21 @@ export class Replication implements Expiring {
 
   #tryAgain(share: Share): void {
     share.isNeeded = true;
-    if (!this.#isSettled && !this.#isDownNow(share.replica.owner)) this.#send(share);
-    else this.#missed(share.replica, "timeout");
+    if (this.#isSettled || this.#isDownNow(share.replica.owner))
+      return this.#missed(share.replica, "timeout");
+    this.#watch(share);
+    this.#send(share);
+  }
+
+  /** A retry may take all the remaining time, so a fallback node does not wait for its end. */
+  #watch(share: Share): void {
+    const { clock, work } = this.#node;
+    share.stopWatching = work.deadlines.alarm(clock.monoMs() + AGAIN_MS, () => {
+      if (this.#isSettled) return;
+      if (!this.#isDownNow(share.replica.owner)) return this.#watch(share);
+      share.isAbandoned = true;
+      this.#missed(share.replica, "timeout");
+    });
   }
 
   #isDownNow(owner: NodeId): boolean {

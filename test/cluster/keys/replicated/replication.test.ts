@@ -215,10 +215,12 @@ test("one replica is waited for its share of the time, and asked again while its
 test("owners that are silent, and then known to be down, are stood in for before the write fails", () => {
   const [minter, second, third, fourth, fifth] = start(5);
   for (const node of [second, third]) node.fault = "lost";
-  const write = minter.begin.put("k", "v");
+  const [write, deadlineMs] = [minter.begin.put("k", "v"), cluster.nowMs + 2000];
   cluster.pass(700);
   cluster.down(second, third);
   const { acks } = cluster.run(write);
+  // The retry at the owners would have lasted until the deadline.
+  expect(cluster.nowMs).toBeLessThan(deadlineMs - 100);
   expect(acks.ok).toBeGreaterThanOrEqual(2);
   expect([...fourth.hinted("k"), ...fifth.hinted("k")]).toContain("v");
 });
