@@ -28,6 +28,20 @@ describe("versions", () => {
     expect(story(undefined).blame(...state)).toEqual(["S1"]);
   });
 
+  test("S1: a context replaces a write by either of its dots, and not by the dot of another write", () => {
+    const story = (shown: string): Story => {
+      const told = new Story(BLIND);
+      told.put("x", `${A}.1`, seen({ [A]: 1 }), { ok: 1, primary: 1 });
+      if (shown !== "x") told.put(shown, `${B}.2`, seen({ [B]: 2 }));
+      told.get([version(`${B}.2`, shown)], seen({ [B]: 2 }));
+      told.put("y", `${B}.3`, seen({ [B]: 3 }), { given: seen({ [B]: 2 }) });
+      return told;
+    };
+    const state = [[version(`${B}.3`, "y")], seen({ [A]: 1, [B]: 3 })] as const;
+    expect(story("x").blame(...state)).toEqual([]);
+    expect(story("other").blame(...state)).toEqual(["S1"]);
+  });
+
   test("S1: a put without a context replaces what its coordinator held, and nothing later", () => {
     const story = (): Story => {
       const told = new Story();
