@@ -10,7 +10,8 @@
  * Invariant: nothing is sent before the version is assigned, so every failure until then is certain and is HTTP 503.
  * Afterwards it is HTTP 504, as it is if another attempt may apply the write (`recall-attempt.ts`).
  *
- * A write continues alone after a quorum read, so nothing comes between that read and its decision.
+ * A write continues alone after a quorum read, so nothing comes between that read and its decision. A blind put depends
+ * on nothing that it has read, so it joins the next turn's batch instead.
  */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
@@ -41,7 +42,7 @@ import { ValueMemory } from "../request/value-memory.ts";
 import type { Coordination } from "./coordination.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
 import type { LinkedClusters } from "./linked-clusters.ts";
-import { ReadBeforeWrite } from "./read-before-write.ts";
+import { ReadBeforeWrite, replacesBlindly } from "./read-before-write.ts";
 import { expectClaimHeld } from "./recall-attempt.ts";
 import { ReplicationPlan, type StandIn } from "./replication-plan.ts";
 import { Replication, type TicketHolder, type Version } from "./replication.ts";
@@ -231,7 +232,9 @@ class LocalWrite implements Decision, Waiter<void> {
   }
 
   #resumeAfter(wait: Promise<unknown>): void {
-    detour(wait, this.#waiter, () => this.#node.work.deciding.runNow(this));
+    const { deciding } = this.#node.work;
+    const mayShare = replacesBlindly(this.#write);
+    detour(wait, this.#waiter, () => (mayShare ? deciding.add(this) : deciding.runNow(this)));
   }
 
   /** Nothing has been sent yet, and another coordinator may have the write by now. */

@@ -1,4 +1,5 @@
 /** The quorum read before a write that depends on more than the coordinator's own replica may hold. */
+import { equalBytes } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { decodeChange, takesAway } from "../../../causality/change.ts";
 import { type Dots, satisfies, seenOf } from "../../../causality/session-token.ts";
@@ -102,7 +103,9 @@ export class ReadBeforeWrite {
   async read(write: PendingWrite): Promise<void> {
     const halfTimeMs = (this.#node.clock.monoMs() + write.mintByMonoMs) / 2;
     const value = await this.#readQuorum(write, halfTimeMs);
-    if (value !== undefined) await this.#join(write, value);
+    if (value === undefined) return;
+    const stored = this.#node.data.replica.read(write.place);
+    if (stored === undefined || !equalBytes(stored.value, value)) await this.#join(write, value);
   }
 
   /**
@@ -171,7 +174,7 @@ export class ReadBeforeWrite {
 }
 
 /** True for a put that is meant to replace all acknowledged values without naming them. */
-function replacesBlindly({ request, place }: PendingWrite): boolean {
+export function replacesBlindly({ request, place }: PendingWrite): boolean {
   const { kind, context, condition, consistency } = request;
   if (kind !== "put" || context !== "" || condition.kind !== "none") return false;
   const { conflicts, blindPut } = place.bucket.properties;
