@@ -76,13 +76,15 @@ export class WriteEntry {
       const write =
         savedHlc === undefined
           ? gate.pending(bucket, key, request, mintMs)
-          : { ...gate.pendingRestore(bucket, key, request, mintMs), savedHlc };
+          : gate.pendingRestore(bucket, key, request, mintMs);
       const kind = write.place.bucket.kind.name;
       if (isForCache && kind !== "cache") throw kindIsChanging(bucket);
       write.routeId = message.routeId;
-      const isPlain = !isLastResort && !mayBeStored && forwarder === undefined;
-      const offered = isPlain ? write : { ...write, isLastResort, mayBeStored, forwarder };
-      protocols[kind].writeForwarded(offered, admitted);
+      write.savedHlc = savedHlc;
+      write.isLastResort = isLastResort;
+      write.mayBeStored = mayBeStored;
+      write.forwarder = forwarder;
+      protocols[kind].writeForwarded(write, admitted);
     } catch (thrown) {
       admitted.reject(thrown);
     }

@@ -62,7 +62,7 @@ export interface ReadOptions {
   readonly isSatisfied?: ((record: Record) => boolean) | undefined;
   /** A client will see the state, so it is written back under every active layout. */
   readonly isForClient?: boolean;
-  /** Asks as a write does: all replicas at once, and a slow reply still counts. No single busy replica delays it. */
+  /** Asks all replicas at once, except those that stand aside, and a slow reply still counts. No busy one delays it. */
   readonly isEager?: boolean;
   readonly trace?: TraceContext | undefined;
   readonly waits?: WaitObserver | undefined;
@@ -156,13 +156,19 @@ export class ReadOperation implements Expiring {
       return this.waiter.reject(unavailable("read", this.candidates.length, r));
     this.shared.hedges.earn(HEDGE_SHARE);
     try {
-      const firstCount = this.options.isEager === true ? this.candidates.length : r;
+      const firstCount = this.options.isEager === true ? Math.max(r, this.#promptCount()) : r;
       for (let asked = 0; asked < firstCount; asked++) this.askNext(this.startedMs);
     } catch (thrown) {
       if (this.isDone) throw thrown;
       this.reject(thrown);
     }
     if (!this.isDone) this.arm();
+  }
+
+  /** The replicas that do not stand aside. */
+  #promptCount(): number {
+    const { aside } = this.node.cluster;
+    return this.candidates.filter(({ node }) => !aside.has(node)).length;
   }
 
   private askNext(nowMs = this.node.clock.monoMs()): boolean {

@@ -19,14 +19,14 @@ export interface PendingWrite {
   /** The same moment on the wall clock, which keeps running while the machine is suspended. */
   readonly mintByWallMs: number;
   /** For a restored strong key: the write keeps this timestamp, and is rejected unless the key holds an earlier one. */
-  readonly savedHlc?: number;
+  savedHlc?: number | undefined;
   /** The write may not be passed on: a replica that stands aside coordinates it anyway, and a strong one leads. */
-  readonly isLastResort?: boolean;
+  isLastResort?: boolean;
   /** An earlier candidate of its route may have stored the write. Only a hint: a node of version 16 does not tell. */
   mayBeStored?: boolean;
   /** The same at every coordinator that the route reaches (`replicated/write-identity.ts`); 0 for none. */
   routeId: number;
-  readonly forwarder?: Forwarder | undefined;
+  forwarder?: Forwarder | undefined;
 }
 
 export function pendingWrite(
@@ -40,7 +40,20 @@ export function pendingWrite(
   const deadlineMonoMs = nowMs + request.timeoutMs;
   const mintByMonoMs = nowMs + mintWithinMs;
   const mintByWallMs = clock.wallMs() + mintWithinMs;
-  return { place, key, request, deadlineMonoMs, mintByMonoMs, mintByWallMs, routeId: 0 };
+  // With all its fields, every write has the same shape for the compiler.
+  return {
+    place,
+    key,
+    request,
+    deadlineMonoMs,
+    mintByMonoMs,
+    mintByWallMs,
+    savedHlc: undefined,
+    isLastResort: false,
+    mayBeStored: false,
+    routeId: 0,
+    forwarder: undefined,
+  };
 }
 
 /** Also true if the time has passed while this machine was suspended. */
