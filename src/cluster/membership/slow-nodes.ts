@@ -14,7 +14,7 @@ import { type NodeId, generationOf } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import type { Mechanism } from "../local/node/mechanism.ts";
-import { LOSSY_TAIL_MS } from "../peers/health/aside-verdict.ts";
+import { ECHO_WAIT_MS_MAX, LOSSY_TAIL_MS } from "../peers/health/aside-verdict.ts";
 import type { OwnDelay } from "../peers/health/own-delay.ts";
 import { type Topics, hear } from "../peers/topics.ts";
 import {
@@ -111,6 +111,8 @@ export class SlowNodes implements Mechanism {
 
   #lostPing(peer: NodeId): void {
     const { clock, cluster } = this.#node;
+    // A node that keeps work waiting can prove no loss, and its questions would only add to the work of a slow host.
+    if (this.#delay.ms >= ECHO_WAIT_MS_MAX) return;
     if (clock.monoMs() < this.#pingsIgnoredUntilMs && !cluster.aside.has(peer)) return;
     this.#noteSign(peer, "lossMs");
   }

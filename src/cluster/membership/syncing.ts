@@ -293,7 +293,8 @@ export class Syncing {
     const askedMs = clock.monoMs();
     const waitedMs = askedMs - session.progressMs.getOrInsert(node, askedMs);
     // A node that does not serve may send no write that would be late, and so learn of no lease.
-    if (waitedMs >= this.askTimeoutMs) this.peers.onLate(node);
+    // If this node is slow itself, the silence says little.
+    if (waitedMs >= ASK_TIMEOUT_MS && this.gossip.membership.slowness === 1) this.peers.onLate(node);
     try {
       const reply = await peers.call(node, this.question(false), this.askTimeoutMs, "replica");
       if (reply.kind !== "hints-held") return false;

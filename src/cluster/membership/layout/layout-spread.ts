@@ -34,6 +34,11 @@ export function aggregatorOf(view: ClusterView): NodeId | undefined {
   return view.layouts[0]!.members.find(({ id }) => isFit(id))?.id;
 }
 
+/** The first layout has phases too, although it replaces none. */
+function isBeingFounded({ newest, trackers }: LayoutState): boolean {
+  return newest.version === 1 && trackers.behind("syncAck", 1).length > 0;
+}
+
 export class LayoutSpread {
   private readonly node: NodeParts;
   private readonly merge: MergeLayouts;
@@ -83,7 +88,8 @@ export class LayoutSpread {
     // Within a phase all states differ, because each node knows only its own step.
     // So do they while many joins are being staged.
     const isExpected =
-      (view.isChanging && isLarge(view.state)) || view.state.staged.size > SMALL_CLUSTER_MAX;
+      (isLarge(view.state) && (view.isChanging || isBeingFounded(view.state))) ||
+      view.state.staged.size > SMALL_CLUSTER_MAX;
     const dueMs = this.comparedMs + COMPARE_EVERY_INTERVALS * config.gossipIntervalMs;
     if (this.asked.has(other) || (isExpected && clock.monoMs() < dueMs)) return;
     this.comparedMs = clock.monoMs();
