@@ -22,12 +22,14 @@ import type {
   CoordinateMessage,
   HintMessage,
   HintsHeldMessage,
+  HintsHeldReply,
   PeerReply,
   PeerRequest,
   ReadMessage,
   Sender,
   MergeMessage,
 } from "./peers/peer-messages.ts";
+import { HINTS_QUESTION, encodeHintsAnswer } from "./membership/hint-questions.ts";
 import { partitionIn } from "../ring/partition.ts";
 import { type Question, type Topics, refusalOf } from "./peers/topics.ts";
 import { isStrongWriteOf16, strongReplyAs16 } from "./peers/writes-of-version-16.ts";
@@ -68,6 +70,8 @@ export class NodePeerHandler {
     this.handoff = handoff;
     this.membership = membership;
     this.topics = topics;
+    membership.gossip.calls.answerers.hints = (body, from) =>
+      this.#hintsHeldByDatagram(body, from).then(encodeHintsAnswer);
     this.reading = node.work.stages.define("read", (reads) => this.readAll(reads));
   }
 
@@ -249,6 +253,19 @@ export class NodePeerHandler {
     if (message.isRepaired) await this.handoff.repaired(from);
     const mayServe = await this.membership.mayServe(from);
     return this.handoff.answerHeld(from, message.incarnation, lives.beforeLastOf(from), mayServe);
+  }
+
+  /** Returns `undefined` if the member has to ask by link (`membership/hint-questions.ts`). */
+  async #hintsHeldByDatagram(body: Uint8Array, from: NodeId): Promise<HintsHeldReply | undefined> {
+    const { config, data, view } = this.node;
+    const { gossip, lives } = this.membership;
+    if (!config.trustsDatagrams || !view.planned.has(from) || view.state.isStale(from))
+      return undefined;
+    const { incarnation } = HINTS_QUESTION.decode(body);
+    gossip.markAlive(from, incarnation);
+    const mayServe = await this.membership.mayServe(from);
+    if (data.hints.needsRepair.has(from)) return undefined;
+    return this.handoff.answerHeld(from, incarnation, lives.beforeLastOf(from), mayServe);
   }
 
   /** Returns the body of a reply of the same kind. */

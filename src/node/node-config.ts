@@ -21,6 +21,7 @@ export function nodeConfigOf(config: Config, nodeId: Uint8Array): NodeConfig {
     seeds: config.seeds.map(formatAddress),
     replaces: config.replace,
     areJoinsApplied: config.joins === "apply",
+    trustsDatagrams: config.peerCert === "" || config.clusterKeyFile !== "",
     isDurable: config.fsync !== "os",
     redisDatabases: config.redisPort === 0 ? [] : redisBucketsOf(config),
   };

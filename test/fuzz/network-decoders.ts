@@ -8,7 +8,12 @@ import {
   decodeLease,
   encodeLease,
 } from "../../src/cluster/membership/aside-messages.ts";
-import { CALL_CONTENT, CALL_DATAGRAM } from "../../src/cluster/membership/datagram-calls.ts";
+import {
+  CALL_CONTENT,
+  CALL_DATAGRAM,
+  CALL_KINDS,
+} from "../../src/cluster/membership/datagram-calls.ts";
+import { HINTS_ANSWER, HINTS_QUESTION } from "../../src/cluster/membership/hint-questions.ts";
 import { ATTEMPTS } from "../../src/cluster/membership/layout/hand-over-attempts.ts";
 import { ASIDE_CAUSES } from "../../src/cluster/peers/health/aside-verdict.ts";
 import {
@@ -99,12 +104,24 @@ export const NETWORK_DECODERS = [
     fc.record({ crc: fc.nat(), content: bytes }),
   ),
   row(
+    "question for hints",
+    "membership/hint-questions.ts HINTS_QUESTION",
+    HINTS_QUESTION,
+    fc.record({ incarnation: fc.maxSafeNat() }),
+  ),
+  row(
+    "answer about hints",
+    "membership/hint-questions.ts HINTS_ANSWER",
+    HINTS_ANSWER,
+    fc.record({ count: fc.nat(), lastGeneration: fc.maxSafeNat() }),
+  ),
+  row(
     "call in a datagram",
     "membership/datagram-calls.ts CALL_CONTENT",
     CALL_CONTENT,
     fc.record({
       clusterId: fc.uint8Array({ minLength: 16, maxLength: 16 }),
-      isResponse: fc.boolean(),
+      kind: fc.constantFrom(...CALL_KINDS),
       sender: node,
       receiver: node,
       id: fc.nat(),

@@ -44,7 +44,7 @@ export const SECOND_TROUBLE_BUGS: readonly PlantedBug[] = [
     "syncing-node-asks-for-no-lease",
     "A node without clients does not learn that it waits for a lossy one.",
     "membership/syncing",
-    "waitedMs >= this.askTimeoutMs",
+    "waitedMs >= ASK_TIMEOUT_MS",
     "false",
   ),
   bug(

@@ -4,6 +4,7 @@ import { bugOfTest, bugsFoundBy } from "./one-edit.ts";
 
 const foundIn = (scenario: string) => bugsFoundBy(`slow start: ${scenario}`);
 const SYNCING = "cluster/membership/syncing";
+const QUESTIONS = "cluster/membership/hint-questions";
 
 export const SLOW_STARTS: readonly PlantedBug[] = [
   foundIn("slowNodesGiveNoVerdict")(
@@ -54,8 +55,8 @@ export const SLOW_STARTS: readonly PlantedBug[] = [
     "answers-survive-pause",
     "A response from before a pause counts, although its sender may hold hints by now.",
     SYNCING,
-    "    this.session = new SyncSession();\n",
-    "    this.session = Object.assign(new SyncSession(), { done: new Set(this.session?.done) });\n",
+    'new SyncSession(this.newQuestions(reason === "links_broken"))',
+    "Object.assign(new SyncSession(this.newQuestions(false)), { done: new Set(this.session?.done) })",
   ),
   foundIn("eachNodeDialsAFewMembersOfItsOwnFirst")(
     "syncing-in-one-order",
@@ -68,7 +69,35 @@ export const SLOW_STARTS: readonly PlantedBug[] = [
     "all-dials-in-one-turn",
     "A syncing node opens all its links in one turn of the event loop.",
     SYNCING,
-    "(node) => this.peers.isConnected(node)",
+    "(node) => !questions.opensLink(node)",
     "() => true",
+  ),
+  foundIn("aLargeClusterIsAskedByDatagram")(
+    "every-member-dialled",
+    "A syncing node of a large cluster connects to every member.",
+    QUESTIONS,
+    "view.planned.size <= LINKS_KEPT ||",
+    "true ||",
+  ),
+  foundIn("aLargeClusterIsAskedByDatagram")(
+    "forged-answers-count",
+    "A datagram that anybody can forge ends the syncing of a cluster with certificates.",
+    QUESTIONS,
+    " || !config.trustsDatagrams",
+    "",
+  ),
+  foundIn("aDatagramHidesNoHint")(
+    "silent-datagram-not-followed-up",
+    "A member whose datagrams are lost is never asked by link.",
+    QUESTIONS,
+    "answer !== undefined || view.incarnationOf(member) > 0",
+    "answer !== undefined",
+  ),
+  foundIn("aDatagramHidesNoHint")(
+    "datagram-hides-dropped-hints",
+    "A member that has dropped hints responds by datagram that it holds none.",
+    "cluster/peer-handler",
+    "if (data.hints.needsRepair.has(from)) return undefined;",
+    "",
   ),
 ];

@@ -76,7 +76,7 @@ export class SlowNodes implements Mechanism {
     this.#calls = calls;
     this.#network = new OwnNetwork(node, calls, delay);
     this.#lease = new OwnLease(node, delay, this.#network);
-    calls.answer = (body, from) => this.#answer(body, from);
+    calls.answerers.lease = (body, from) => this.#answer(body, from);
     node.events.pingLost.on((peer) => this.#lostPing(peer));
   }
 

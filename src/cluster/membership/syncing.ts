@@ -3,7 +3,7 @@
  * minority side of a network partition, it may have missed writes that other nodes keep as hints. It is then `syncing`,
  * and the other nodes count neither its absent keys nor its replies.
  *
- *   ask every other node: do you hold hints for me?
+ *   ask every other node: do you hold hints for me? (`hint-questions.ts`)
  *     none                       done with this one
  *     some                       they are being delivered; ask again
  *     some were dropped          fetch the local partitions from the other replicas (`anti-entropy.ts`), then done
@@ -43,8 +43,9 @@ import type { ClockCheck } from "../local/clocks/clock-check.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { callEach } from "../peers/pacing/call-each.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
-import type { HintsHeldMessage, HintsHeldReply } from "../peers/peer-messages.ts";
+import type { HintsHeldReply } from "../peers/peer-messages.ts";
 import type { GossipService } from "./gossip-service.ts";
+import { HintQuestions } from "./hint-questions.ts";
 
 const ASK_TIMEOUT_MS = 1000;
 /** The pause between the first two rounds. Each further pause doubles, up to `intervalMs`. */
@@ -67,6 +68,7 @@ class SyncSession {
   readonly progressMs = new Map<NodeId, number>();
   /** The only member that has declared this node down. The node serves during such a session. */
   readonly accuser: NodeId | undefined;
+  readonly questions: HintQuestions;
   /** The latest generation of this node that other nodes have reported. */
   lastGeneration = 0;
   /** The nodes that had to drop hints for this one. */
@@ -79,7 +81,8 @@ class SyncSession {
   timer: Timer | undefined = undefined;
   isOver = false;
 
-  constructor(accuser?: NodeId) {
+  constructor(questions: HintQuestions, accuser?: NodeId) {
+    this.questions = questions;
     this.accuser = accuser;
   }
 
@@ -158,7 +161,7 @@ export class Syncing {
     if (this.isStopped) return;
     if (session !== undefined && this.isSyncing) return void session.done.delete(accuser);
     session?.end();
-    this.session = new SyncSession(accuser);
+    this.session = new SyncSession(this.newQuestions(false), accuser);
     this.askAfter(0, this.session);
   }
 
@@ -171,9 +174,13 @@ export class Syncing {
     this.node.data.state.fallBehind();
     // Each new record travels to every member.
     if (!this.isSyncing) this.gossip.setSelf({ phase: "syncing" });
-    this.session = new SyncSession();
+    this.session = new SyncSession(this.newQuestions(reason === "links_broken"));
     this.session.areLinksBroken = reason === "links_broken";
     this.askAfter(0, this.session);
+  }
+
+  private newQuestions(areLinksInDoubt: boolean): HintQuestions {
+    return new HintQuestions(this.node, this.peers, this.gossip.calls, areLinksInDoubt);
   }
 
   /** Nothing is missing any more. */
@@ -225,7 +232,7 @@ export class Syncing {
     if (this.node.time.trusted.isOutvoted) return;
     const open = this.node.view.following.filter((id) => !session.done.has(id));
     const awaited: NodeId[] = [];
-    await this.callEach(open, async (id) => {
+    await this.callEach(session, open, async (id) => {
       if (!session.isOver && !(await this.ask(id, session))) awaited.push(id);
     });
     if (session.isOver) return;
@@ -247,8 +254,12 @@ export class Syncing {
     else this.session = undefined;
   }
 
-  private callEach(nodes: readonly NodeId[], call: (node: NodeId) => Promise<void>): Promise<void> {
-    return callEach(this.node.clock, nodes, call, (node) => this.peers.isConnected(node));
+  private callEach(
+    { questions }: SyncSession,
+    nodes: readonly NodeId[],
+    call: (node: NodeId) => Promise<void>,
+  ): Promise<void> {
+    return callEach(this.node.clock, nodes, call, (node) => !questions.opensLink(node));
   }
 
   private get askTimeoutMs(): number {
@@ -294,21 +305,17 @@ export class Syncing {
     const waitedMs = askedMs - session.progressMs.getOrInsert(node, askedMs);
     // A node that does not serve may send no write that would be late, and so learn of no lease.
     // If this node is slow itself, the silence says little.
-    if (waitedMs >= ASK_TIMEOUT_MS && this.gossip.membership.slowness === 1) this.peers.onLate(node);
+    if (waitedMs >= ASK_TIMEOUT_MS && this.gossip.membership.slowness === 1)
+      this.peers.onLate(node);
     try {
-      const reply = await peers.call(node, this.question(false), this.askTimeoutMs, "replica");
-      if (reply.kind !== "hints-held") return false;
+      const reply = await session.questions.ask(node, this.askTimeoutMs);
+      if (reply === undefined) return false;
       events.responded.tell({ member: node, askedMs });
       return this.heard(node, reply, session);
     } catch {
       // No response: either the node is down, or the next round reaches it.
       return !this.node.view.isUp(node) || peers.isConnectionRefused(node);
     }
-  }
-
-  private question(isRepaired: boolean): HintsHeldMessage {
-    const { view, id } = this.node;
-    return { kind: "hints-held", incarnation: view.incarnationOf(id), isRepaired };
   }
 
   private heard(
@@ -356,12 +363,11 @@ export class Syncing {
   }
 
   /** Tells the nodes that dropped hints for this one that they need not report it again. */
-  private async tellRepaired({ done }: SyncSession): Promise<void> {
-    const { peers } = this.node;
-    const message = this.question(true);
+  private async tellRepaired(session: SyncSession): Promise<void> {
+    const told = [...session.done.intersection(session.incomplete)];
     // A node that is not told reports its dropped hints again, which costs only another comparison.
-    await this.callEach([...done], async (node) => {
-      await Promise.allSettled([peers.call(node, message, this.askTimeoutMs, "replica")]);
+    await this.callEach(session, told, async (node) => {
+      await Promise.allSettled([session.questions.tellRepaired(node, this.askTimeoutMs)]);
     });
   }
 }

@@ -14,6 +14,8 @@ export const CAPABILITIES = {
   writeIds: 17,
   /** A node knows the question `positionAfter` of a recovery point. */
   checkedPositions: 17,
+  /** A node answers the question for hints in a datagram (`membership/hint-questions.ts`). */
+  hintsByDatagram: 17,
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

@@ -52,6 +52,7 @@ export function makeLocalNode(changes: LocalNodeChanges): LocalNode {
       seeds: [],
       replaces: "",
       areJoinsApplied: true,
+      trustsDatagrams: true,
       isDurable: true,
       n: 3,
       redisDatabases: [],

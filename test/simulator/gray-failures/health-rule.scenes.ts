@@ -149,9 +149,9 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
       const cluster = ScriptedCluster.ordinary(3);
       const [asker, sick] = cluster.nodes;
       const { calls } = cluster.sim.clusterOf(sick.index).membership.gossip;
-      const { answer } = calls;
+      const answer = calls.answerers.lease;
       let count = 0;
-      calls.answer = (...question) => (count++, answer(...question));
+      calls.answerers.lease = (...question) => (count++, answer(...question));
       holdLease(sick, sick, cause);
       asker.local.peers.onLate(sick.id);
       cluster.pass(4000);

@@ -1,6 +1,9 @@
 /** Nodes that all lack processor time, or resume together (bounded patience, fresh answers). */
 import { expect, spyOn } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
+import { LINKED_MEMBERS } from "../../../src/cluster/membership/hint-questions.ts";
+import { LINKS_KEPT } from "../../../src/cluster/peers/peer-client.ts";
+import { HintedHandoff } from "../../../src/cluster/repair/handoff/hinted-handoff.ts";
 import { DIALS_PER_TURN_MAX } from "../../../src/cluster/peers/pacing/call-each.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
@@ -118,6 +121,63 @@ export function eachNodeDialsAFewMembersOfItsOwnFirst(seed: number): void {
   expect(new Set(firsts).size).toBe(NODES);
 }
 
+/** A node of a large cluster that has no link, and a member that it would not ask by one. */
+function withoutLinks(seed: number) {
+  const cluster = formed(seed, LINKS_KEPT + 1);
+  cluster.world.run(2000);
+  const { local, peers, membership } = cluster.clusterOf(0);
+  const far = cluster.present.find(
+    (index) => cluster.clusterOf(index).local.id === local.view.following.at(-1),
+  )!;
+  const dials = spyOn(peers.options.transport, "connect");
+  const beginSyncing = (): void => {
+    peers.dropAllLinks();
+    dials.mockClear();
+    membership.syncing.enter("paused");
+  };
+  return { cluster, local, far, dials, beginSyncing };
+}
+
+export function aLargeClusterIsAskedByDatagram(seed: number): void {
+  const { cluster, local, dials, beginSyncing } = withoutLinks(seed);
+  const responded = new Set<string>();
+  local.events.responded.on(({ member }) => void responded.add(member));
+  beginSyncing();
+  cluster.waitFor("the node serves", () => cluster.isServing(0), 200);
+  expect(responded).toEqual(new Set(local.view.others));
+  expect(dials.mock.calls.length).toBe(LINKED_MEMBERS);
+
+  Object.assign(local.config, { trustsDatagrams: false });
+  beginSyncing();
+  cluster.waitFor("the node serves", () => cluster.isServing(0), 200);
+  expect(dials.mock.calls.length).toBe(LINKS_KEPT);
+}
+
+export function aDatagramHidesNoHint(seed: number): void {
+  const { cluster, local, far, beginSyncing } = withoutLinks(seed);
+  const { mechanisms, local: holder } = cluster.clusterOf(far);
+  const handoff = mechanisms.all.find((one) => one instanceof HintedHandoff)!;
+  const answerHeld = handoff.answerHeld.bind(handoff);
+  handoff.answerHeld = (...question) => ({ ...answerHeld(...question), count: 1 });
+  beginSyncing();
+  cluster.world.run(1500);
+  expect(cluster.isServing(0)).toBe(false);
+  handoff.answerHeld = answerHeld;
+  cluster.waitFor("the node serves", () => cluster.isServing(0), 1000);
+
+  const { needsRepair } = holder.data.hints;
+  needsRepair.lose(local.id, "damaged");
+  beginSyncing();
+  cluster.waitFor("the node serves", () => cluster.isServing(0), 10_000);
+  expect(needsRepair.has(local.id)).toBe(false);
+
+  cluster.world.network.filter("n1", cluster.names[far]!, "datagrams");
+  const asked = spyOn(handoff, "answerHeld");
+  beginSyncing();
+  cluster.waitFor("the node serves", () => cluster.isServing(0), 2500);
+  expect(asked.mock.calls.map(([from]) => from)).toContain(local.id);
+}
+
 export function aSlowFounderWaitsForArrivingNodes(seed: number): void {
   const seeds = ["127.0.0.1:7101", "127.0.0.1:7102"];
   const cluster = new SimCluster(`slow start/${seed}`, { nodes: 6, seeds });
@@ -139,6 +199,8 @@ export const SLOW_START = [
   aRequestFromDuringAPauseIsDropped,
   everyMemberIsAskedAfterTheLastPause,
   eachNodeDialsAFewMembersOfItsOwnFirst,
+  aLargeClusterIsAskedByDatagram,
+  aDatagramHidesNoHint,
 ] as const;
 
 export const NAMED_SCENES: Scenes = { "slow start": scenariosOf(SLOW_START) };

@@ -19,6 +19,8 @@ export interface NodeConfig {
   readonly areJoinsApplied: boolean;
   /** Does an acknowledged write survive a power loss (`fsync` is not `os`)? */
   readonly isDurable: boolean;
+  /** False with certificates but no cluster key, because only links are authenticated then. */
+  readonly trustsDatagrams: boolean;
   /** The default replication factor. */
   readonly n: number;
   /** For all caches together. */
