@@ -5,7 +5,13 @@ import type { Node } from "../../node.ts";
 import { urlOf } from "../console/connect.ts";
 import { READY_MARK, asCalled, print, styled } from "../console/terminal.ts";
 
-const READY_POLL_MS = 20;
+const POLL_MS_MIN = 20;
+const POLL_MS_MAX = 1000;
+
+/** A tenth of the wait so far. Frequent polls by many nodes would take the processor time that their start needs. */
+export function pollPauseMs(waitedMs: number): number {
+  return Math.min(POLL_MS_MAX, Math.max(POLL_MS_MIN, waitedMs / 10));
+}
 
 /**
  * A cluster member has to find its peers and catch up, which may never finish, so signals are
@@ -18,8 +24,9 @@ export async function announceOnceReady(
   isWelcome: boolean,
 ): Promise<void> {
   const address = formatAddress(config.listen);
+  const startMs = performance.now();
   while (!(await node.app.fetch(new Request(`http://${address}/readyz`))).ok)
-    await Bun.sleep(READY_POLL_MS);
+    await Bun.sleep(pollPauseMs(performance.now() - startMs));
   const socket = config.socket === "" ? "" : `, also at unix:${config.socket}`;
   announce(config, `data in ${dataDir}${socket}`);
   if (isWelcome) welcome(config);
