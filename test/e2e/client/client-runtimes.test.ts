@@ -1,12 +1,14 @@
 /** One table of scenes on every runtime of the built client, and the pages of Next.js, whose builds are nightly. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { HutchClient } from "../../../src/client/index.ts";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { type NodeProcess, withCluster } from "../../harness/node-process.ts";
+import { ROOT } from "../../harness/pages.ts";
+import { until } from "../../harness/until.ts";
 import { sliced } from "../../support/long-run.ts";
 import { testAuthority } from "../../support/test-certificates.ts";
 import { sharedNode } from "./client-runner.ts";
@@ -199,6 +201,41 @@ for (const [title, { runtime, paths = ["/"], pages }] of Object.entries(sliced(A
       await expectPages(1, 3);
       await start();
       await expectPages(3, 4);
+    });
+  });
+}
+
+/** A static page in each router, which shows a variable. */
+const BUILT_PAGES = {
+  "app/new/page.js": 'export default () => <p>{"value=" + process.env.MADE_BY}</p>;',
+  "pages/old.js": `export const getStaticProps = () => ({ props: { text: "value=" + process.env.MADE_BY } });
+    export default function Page({ text }) { return <p>{text}</p>; }`,
+  "app/revalidate/route.js": `import { revalidatePath } from "next/cache";
+    export const dynamic = "force-dynamic";
+    export function GET() { revalidatePath("/new"); return new Response(); }`,
+};
+
+for (const version of sliced([16] as const, [])) {
+  const folder = mkdtempSync(join(directory, "host-"));
+  const handler = readFileSync(join(ROOT, "scripts/built-client/next.js"), "utf8");
+  const settings = { cacheHandler: join(folder, "cache.js"), cacheMaxMemorySize: 0 };
+  const host = new Host(nextJs(version, { ...BUILT_PAGES, "cache.js": handler }, settings), folder);
+
+  describeUnless(await host.install())(`hutch/next on Next.js ${version}`, () => {
+    afterAll(() => host.stop());
+
+    test("a page of the build is served until it is revalidated", async () => {
+      const variables = { HUTCH_URL: node.url, HUTCH_CA: authority, MADE_BY: "server" };
+      await host.start(variables, { MADE_BY: "build" });
+      const makers = () =>
+        Array.fromAsync(
+          ["/new", "/old"],
+          async (path) => /value=(\w+)/.exec(await host.text(path))?.[1],
+        );
+      expect(await makers()).toEqual(["build", "build"]);
+      await host.text("/revalidate");
+      await until("the page is rendered again", makers, ([maker]) => maker === "server");
+      expect(await makers()).toEqual(["server", "build"]);
     });
   });
 }

@@ -4,6 +4,7 @@ import { utf8 } from "../../../../src/base/bytes.ts";
 import { emptyWrite } from "../../../../src/quorum/operation.ts";
 import { levelConsistency } from "../../../../src/quorum/parse-consistency.ts";
 import { ValueMemory } from "../../../../src/cluster/keys/request/value-memory.ts";
+import { ReplicatedKeys } from "../../../../src/cluster/keys/replicated/replicated-keys.ts";
 import { Replication } from "../../../../src/cluster/keys/replicated/replication.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { SimRedis } from "../../../support/sim-redis.ts";
@@ -95,6 +96,27 @@ test("a burst of large reads is noticed before its first response, and small rea
   lookups.mockClear();
   burst("small");
   expect(lookups).toHaveBeenCalledTimes(10);
+});
+
+test("few reads of a large value run at once, also before memory is short, and all are served", () => {
+  const { cluster } = siteOf({}, 128 * MIB);
+  put(cluster, 0, "k", "v".repeat(MIB));
+  const { read } = ReplicatedKeys.prototype;
+  let [count, countMax] = [0, 0];
+  using _ = spyOn(ReplicatedKeys.prototype, "read").mockImplementation(async function (
+    this: ReplicatedKeys,
+    ...given
+  ) {
+    countMax = Math.max(countMax, ++count);
+    const result = await read.apply(this, given);
+    count--;
+    return result;
+  });
+  const reads = times(20).map(() => cluster.send(0, "/v1/kv/b/k"));
+  for (const answer of cluster.world.runUntil(Promise.all(reads)))
+    expect(answer).toMatchObject({ status: 200 });
+  // An eighth of the limit holds three copies of so many values.
+  expect(countMax).toBe(5);
 });
 
 test("writes beside a large sibling leave their coordinator one by one, and all are stored", () => {

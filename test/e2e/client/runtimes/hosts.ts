@@ -125,8 +125,12 @@ export class Host {
     return whyMissing({ exitCode, stderr: this.#log() });
   }
 
-  /** Builds the application, and starts it in the place of the running one. */
-  async start(variables: Texts): Promise<void> {
+  /**
+   * Builds the application, and starts it in the place of the running one.
+   *
+   * @param ofBuild further variables, which only the build has
+   */
+  async start(variables: Texts, ofBuild: Texts = {}): Promise<void> {
     await this.stop();
     const { build, serve } = this.#runtime;
     const environment = {
@@ -134,7 +138,8 @@ export class Host {
       HOME: join(this.#folder, "home"),
       ...variables,
     };
-    if (build && (await this.#spawn(build, environment).exited) !== 0) throw new Error(this.#log());
+    if (build && (await this.#spawn(build, { ...environment, ...ofBuild }).exited) !== 0)
+      throw new Error(this.#log());
     this.#port = freePort();
     const server = this.#spawn(serve(this.#port, this.#folder), environment);
     await until("the application is ready", async () => {
