@@ -54,7 +54,7 @@ function editingOf(base: Version, title: string, initial: Draft, hint = ""): Edi
 function mergeEditing(base: Version, siblings: readonly Sibling[]): Editing {
   const draft = mergedDraft(siblings);
   const title = "Merge the siblings";
-  const hint = `${MERGE_HINT} Its expiry is the latest of theirs: ${draft.ttl}.`;
+  const hint = `${MERGE_HINT} The expiry is the latest of theirs: ${draft.ttl}.`;
   if (!hasCrdt(siblings)) return editingOf(base, title, draft, hint);
   const change = { ...NEW_DRAFT, text: replacementOf(draft.text) };
   return { ...editingOf(base, title, change, hint), kind: "change" };

@@ -95,14 +95,19 @@ function Facts({ sample, pointAgeMs }: FactsProps) {
     (copies * countedShare || 1);
   const bytes = present.reduce((sum, node) => sum + node.bytes, 0);
   const held = hints.reduce((sum, { count }) => sum + count, 0);
+  const forAdmins = (href: string) => (session.may("admin") ? { href } : {});
   return (
     <dl class="facts">
       <Fact name="Nodes up" value={`${cluster.nodes.up}`} unit={`of ${present.length}`} />
       <KeyFacts estimate={keys} />
       <Fact name="Data on disk" value={formatBytes(bytes)} unit="in total" />
       <Fact name={`Free on ${sample.node}`} value={formatBytes(disk.freeBytes)} />
-      <Fact name="Pending hints" value={formatCount(held)} href="#/hints" />
-      <Fact name="Repair" href="#/repair" {...roundOf(repair.progress, cluster.nodes.down)} />
+      <Fact name="Pending hints" value={formatCount(held)} {...forAdmins("#/hints")} />
+      <Fact
+        name="Repair"
+        {...forAdmins("#/repair")}
+        {...roundOf(repair.progress, cluster.nodes.down)}
+      />
       {watches.open > 0 && (
         <Fact
           name={`Watches on ${sample.node}`}
@@ -140,6 +145,8 @@ function KeyFacts({ estimate }: { readonly estimate: number }) {
   const { keyCount, conflicts } = value;
   const isAll = isComplete(value);
   const found = formatCount(conflicts.length);
+  const scanned = `in ${formatCount(keyCount)} keys, the rest not scanned`;
+  const [least, unit] = conflicts.length === 0 ? ["?", `none ${scanned}`] : [`≥ ${found}`, scanned];
   return (
     <>
       <Fact
@@ -148,8 +155,8 @@ function KeyFacts({ estimate }: { readonly estimate: number }) {
       />
       <Fact
         name="Conflicts"
-        value={isAll ? found : conflicts.length === 0 ? "?" : `≥ ${found}`}
-        unit={isAll ? "" : `${found} in ${formatCount(keyCount)} keys, the rest not scanned`}
+        value={isAll ? found : least}
+        unit={isAll ? "" : unit}
         href="#/conflicts"
       />
     </>

@@ -321,13 +321,14 @@ describeUnless(noBrowser ?? lacking("nginx"))("the dashboard over TLS behind a p
       ["#/keys/forked?key=k", "2 siblings."],
       ["#/conflicts", "All keys were scanned"],
       ["#/layout", 'Changes need a token with the role "admin"'],
+      ["#/", "Pending hints"],
     ] as const) {
       await go(hash);
       await page.getByText(shown).first().waitFor();
       expect(await page.getByRole("button", { name: changes }).allInnerTexts(), hash).toEqual([]);
       expect(await page.locator(".editor").count()).toBe(0);
     }
-    expect(await page.getByRole("link", { name: /^(Repair|Hints)$/ }).count()).toBe(0);
+    expect(await page.getByRole("link", { name: /repair|hints/i }).allInnerTexts()).toEqual([]);
   });
 
   test("a revoked token signs the user out, and the draft is there for the next one", async () => {

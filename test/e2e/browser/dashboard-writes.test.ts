@@ -338,7 +338,7 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     await own.page.goto(`${node.url}/ui`);
     const fact = own.page.locator(".fact", { hasText: "Conflicts" });
     await fact.getByText("keys").waitFor();
-    expect(await fact.innerText()).toMatch(/\?\s+0 in [\d,]+ keys, the rest not scanned/);
+    expect(await fact.innerText()).toMatch(/\?\s+none in [\d,]+ keys, the rest not scanned/);
     await own.close();
   });
 
