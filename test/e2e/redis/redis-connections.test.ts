@@ -77,7 +77,7 @@ test("a pipeline that no buffer of the system holds is read before its replies a
   await withNode(async () => {
     const socket = connect(port, "127.0.0.1").pause();
     await new Promise((sent) => socket.end(`INCR n\r\n${echoes}INCR n\r\n`, () => sent(true)));
-    const replies = Buffer.concat(await socket.toArray()).toString();
+    const replies = Buffer.concat(await Array.fromAsync(socket)).toString();
     expect(replies === `:1\r\n${`$30000\r\n${text}\r\n`.repeat(1500)}:2\r\n`).toBe(true);
   }, ["--redis-port", `${port}`]);
 });
