@@ -735,11 +735,14 @@ function escaped(value) {
     return encodeURIComponent(wellFormed(String(value)));
   return Array.from(value, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("");
 }
-function requestInit({ method, headers, body }, more) {
+function requestInit({ method, headers, body, passedHeaders, isAlone }, more) {
   const given = {};
   addHeaders(given, more);
   addHeaders(given, headers);
+  Object.assign(given, passedHeaders);
   const request = { method, headers: given, redirect: "manual" };
+  if (isAlone)
+    request.keepalive = false;
   if (body !== undefined && !isOutgoing(body))
     request.body = body;
   return request;
@@ -4463,6 +4466,17 @@ class OpenAnswer {
   }
 }
 
+// src/client/transport/moving-writes.ts
+var MOVED_BYTES_MAX = 64 * 1024;
+function isDurable(acks) {
+  return /durable=[1-9]/.test(acks);
+}
+function mayMove(body = "", consistency, isPlainAndDurable) {
+  if (isOutgoing(body) || body.length > MOVED_BYTES_MAX)
+    return false;
+  return consistency === "STRONG" || isPlainAndDurable;
+}
+
 // src/client/transport/key-partition.ts
 var FIRST_FACTOR = 0x87c37b91114253d5n;
 var SECOND_FACTOR = 0x4cf5ad432745937fn;
@@ -4504,7 +4518,6 @@ function mixed(value) {
 
 // src/client/operations/calls.ts
 var STRONG_RETRIES_MIN = 8;
-var MOVED_BYTES_MAX = 64 * 1024;
 
 class Calls {
   #options;
@@ -4630,18 +4643,16 @@ ${consistency}`;
     const group = groupOf2(bucket, prefix);
     return group === undefined ? undefined : this.#options.ring?.ownersOf(bucket, group, false);
   }
-  #mayMove(bucket, { method, headers = {}, body = "" }) {
-    if (isOutgoing(body) || body.length > MOVED_BYTES_MAX)
-      return false;
+  #mayMove(bucket, { method, headers = {}, body }) {
     const isPlain = method !== "PATCH" && !headers["If-Match"] && !headers["If-None-Match"];
-    return headers["X-Consistency"] === "STRONG" || isPlain && !!this.#durableBuckets.get(bucket);
+    return mayMove(body, headers["X-Consistency"], isPlain && !!this.#durableBuckets.get(bucket));
   }
   #noteDurability(bucket, headers) {
     const [buckets, acks] = [this.#durableBuckets, headers.get("X-Acks")];
     if (acks === null)
       return;
     const count = headers.has("X-Fencing-Token") ? STRONG_RETRIES_MIN : Infinity;
-    if (/durable=[1-9]/.test(acks))
+    if (isDurable(acks))
       buckets.set(bucket, count);
     else
       buckets.delete(bucket);
@@ -4863,6 +4874,8 @@ function pauseOf(failure, call, isWait) {
 }
 
 // src/client/transport/transport.ts
+var TIMEOUT_MS_DEFAULT = 1e4;
+var RETRIES_DEFAULT = 3;
 var ATTEMPT_MS_MIN = 50;
 var CONCURRENCY_DEFAULT = 128;
 var CONCURRENCY_TOTAL = 2048;
@@ -5047,8 +5060,9 @@ class Transport {
       running.waitCount++;
     if (error.retry === "safe-with-idempotency-key")
       running.isUncertain = call.isWrite;
-    if (running.isUncertain)
-      running.request.onUncertain?.();
+    const asking = running.isUncertain && running.request.onUncertain?.(error, state.leftMs);
+    if (asking)
+      await asking.then(() => clock.spentMs += platform.nowMs() - nowMs);
     if (next.pauseMs > 0)
       await sleep(platform, next.pauseMs, call.signal);
     clock.spentMs += next.pauseMs;
@@ -5068,7 +5082,7 @@ class Transport {
     if (running.outgoing !== undefined)
       return running.timeoutMs;
     const leftMs = running.deadlineMs - running.clock.spentMs;
-    if (isLastAttempt(running, this.options) || running.isHurried)
+    if (isLastAttempt(running, this.options) || running.isHurried || running.call.needsAllTime)
       return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
@@ -5160,7 +5174,9 @@ class RingView {
   }
   ownersOf(bucket, key, isWrite) {
     if (this.#platform.nowMs() >= this.#dueMs)
-      this.#refresh();
+      this.refresh().catch(() => {
+        return;
+      });
     if (this.#ring === undefined)
       return NO_OWNERS;
     const { replicasOf, partitionBits } = this.#ring;
@@ -5172,19 +5188,18 @@ class RingView {
     const start = this.#turn++ % owners.length;
     return [...owners.slice(start), ...owners.slice(0, start)];
   }
-  async #refresh() {
+  async refresh(isWhole) {
     this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
-    try {
-      const cluster = await this.#read("/v1/cluster");
-      const tag = clusterTagOf(cluster.id ?? "");
-      if (cluster.layoutVersion !== this.layoutVersion || tag !== this.#cluster)
-        await this.#readRing();
-      this.#cluster = tag;
-      this.#unprobed = new Map(this.#addresses);
-      for (const id of this.#addresses.keys())
-        this.#meet(id);
-      this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
-    } catch {}
+    const cluster = await this.#read("/v1/cluster");
+    const tag = clusterTagOf(cluster.id ?? "");
+    const isNew = isWhole || cluster.layoutVersion !== this.layoutVersion || tag !== this.#cluster;
+    const ids = isNew ? await this.#readRing() : undefined;
+    this.#cluster = tag;
+    this.#unprobed = new Map(this.#addresses);
+    for (const id of this.#addresses.keys())
+      this.#meet(id);
+    this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
+    return ids;
   }
   #read(path) {
     const call = { isWrite: false, awaitsNode: false };
@@ -5200,6 +5215,7 @@ class RingView {
       partitionBits: Math.log2(q),
       replicasOf: (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at].id)
     };
+    return nodes.map(({ id }) => id);
   }
   async #meet(id) {
     const url = this.#unprobed.get(id);
@@ -5420,10 +5436,11 @@ class NodePool {
       known.url = url;
   }
   probed(node, cluster) {
-    const index = this.#nodes.indexOf(node);
-    if (index < 0 || node.isGiven || cluster === undefined || cluster === node.cluster)
-      return;
-    this.#nodes.splice(index, 1);
+    if (cluster !== undefined && cluster !== node.cluster)
+      this.forget((each) => each === node);
+  }
+  forget(isGone) {
+    this.#nodes = this.#nodes.filter((node) => node.isGiven || !isGone(node));
     this.#next %= this.size;
   }
 }
@@ -5462,9 +5479,6 @@ class Session {
 }
 
 // src/client/hutch-client.ts
-var TIMEOUT_MS_DEFAULT = 1e4;
-var RETRIES_DEFAULT = 3;
-
 class HutchClient {
   #calls;
   constructor(options, calls = callsOf(options)) {

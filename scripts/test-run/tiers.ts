@@ -34,7 +34,7 @@ export const TIERS: Readonly<Record<Tier | "byTime", readonly string[]>> = {
   ],
   system: [
     ...["backup/", "bench/", "docs/", "e2e/", "nemesis/", "ops/", "planted/", "released/"],
-    ...["samples/", "simulator/"],
+    ...["samples/", "sidecar/", "simulator/"],
     // These need a compiler, OpenSSL, shells, HTTP clients or redis-server.
     ...["bun/durable-sync", "cli/cluster/certificates", "cli/completions/", "http/early-refusals"],
     "redis/differential",

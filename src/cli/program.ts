@@ -21,7 +21,8 @@ import { complain, styled } from "./console/terminal.ts";
 export async function run(args: readonly string[]): Promise<void> {
   // `hutch list ... | head`: the reader has seen enough, and that is no error.
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    if (args.length === 0 || args[0] === "serve") return; // a node does not live by what it prints
+    // A server does not live by what it prints.
+    if (args.length === 0 || args[0] === "serve" || args[0] === "sidecar") return;
     if (error.code !== "EPIPE") throw error;
     process.exit(EXIT.ok);
   });

@@ -26,7 +26,7 @@ import { withSockets } from "./platform/node-send.ts";
 import { nodeUrl } from "./wire/node-url.ts";
 import type { Platform } from "./platform/platform.ts";
 import { ensureBuckets } from "./operations/ensure.ts";
-import { Transport } from "./transport/transport.ts";
+import { RETRIES_DEFAULT, TIMEOUT_MS_DEFAULT, Transport } from "./transport/transport.ts";
 import { readJson } from "./wire/readings.ts";
 import { RingView } from "./transport/ring-view.ts";
 import { NodePool, type PoolNode } from "./transport/node-pool.ts";
@@ -40,9 +40,6 @@ import type {
 } from "./values/types.ts";
 import { runtimeOf } from "./platform/runtime.ts";
 import type { Send } from "./wire/wire.ts";
-
-const TIMEOUT_MS_DEFAULT = 10_000;
-const RETRIES_DEFAULT = 3;
 
 export interface HutchClientOptions {
   /** Addresses such as `http://127.0.0.1:7001` or `unix:PATH`, at least one: of nodes, or of a load balancer. */

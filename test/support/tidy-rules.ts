@@ -46,6 +46,14 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
   },
   // Of the client only what applications import of it: it stays a file of its own.
   adapters: { folders: ["base", "client/index.ts"] },
+  // Of `http` only what loads no route: it has to start without the modules of a node.
+  sidecar: {
+    folders: [
+      ...["base", "ports", "client", "http/gate/guard.ts", "http/gate/cors.ts"],
+      ...["http/request/request-context.ts", "http/text/problem.ts", "http/text/query.ts"],
+      "http/exchange/late-body.ts",
+    ],
+  },
   config: { folders: ["base"], packages: ["zod"] },
   bun: {
     folders: ["base", "ports", "kernels", "storage"],

@@ -1,8 +1,10 @@
-/** The commands that run nodes. */
+/** The commands that run nodes and sidecars. */
 import { Option } from "commander";
 import { briefHelp } from "../console/brief-help.ts";
 import { CLUSTER_SETTINGS, addSettingOptions, configFrom } from "../console/setting-options.ts";
 import { applyRuntimeSettings } from "../serve/runtime-settings.ts";
+import { liftFetchLimit } from "../sidecar/fetch-limit.ts";
+import { addSidecarSettings } from "../sidecar/sidecar-settings.ts";
 import {
   type Commands,
   CONFIG_OPTION,
@@ -90,6 +92,32 @@ export const RUN_COMMANDS: Commands = {
     briefHelp(cluster, {
       only: "nodes scale autoscale kill start base-port data-dir fresh secure restart",
     });
+  },
+
+  sidecar(program) {
+    const sidecar = program
+      .command("sidecar")
+      .summary("serve a cluster's REST API beside an application, with failover")
+      .description(
+        "Sends each request to a replica of its key, and to another node if one fails. It stores nothing and is no " +
+          "member of the cluster. It passes the token of each caller on.",
+      )
+      .option("--url <URLS>", "node, or several with commas (also HUTCH_URL)")
+      .option(
+        "--token-file <FILE>",
+        "file with a token that only reads the ring (also HUTCH_TOKEN, the token itself)",
+      )
+      .option("--ca <FILE>", "CA certificates (PEM) to trust for HTTPS (also HUTCH_CA)")
+      .examples(
+        "hutch sidecar --url 10.0.0.1:7001,10.0.0.2:7001",
+        "hutch sidecar --url https://kv.example.org:7001 --ca ca.pem --socket hutch.sock",
+      )
+      .action(async (options) => {
+        liftFetchLimit();
+        await (await import("../sidecar/run-sidecar.ts")).runSidecar(options);
+      });
+    addSidecarSettings(sidecar);
+    briefHelp(sidecar, { only: "url listen socket token-file ca" });
   },
 
   init: (program) =>

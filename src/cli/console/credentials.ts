@@ -107,6 +107,6 @@ export function authoritiesFrom(options: Options): string {
   return path === "" ? "" : readCertificates(path);
 }
 
-function authoritiesFile({ ca }: Options): string {
+export function authoritiesFile({ ca }: Options): string {
   return typeof ca === "string" ? ca : atHome(ownVariable("HUTCH_CA"), homeFolder());
 }

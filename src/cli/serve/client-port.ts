@@ -46,7 +46,10 @@ export class ClientPort implements HttpServer, ServerLoad {
   }
 
   /** Listens on the Unix socket of the configuration, if it has one. @throws HutchError as `startSocketServer` does */
-  async takeSocket({ socket, socketAccess }: Config): Promise<void> {
+  async takeSocket({
+    socket,
+    socketAccess,
+  }: Pick<Config, "socket" | "socketAccess">): Promise<void> {
     if (socket === "") return;
     try {
       this.#socket = await startSocketServer(socket, SOCKET_MODES[socketAccess], this.#options);

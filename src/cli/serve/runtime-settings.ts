@@ -47,15 +47,17 @@ export const RUNTIME_SETTINGS: Settings = runtimeSettingsOf(Bun.version);
 /** Returns where all is set already; otherwise this process begins anew. */
 export function applyRuntimeSettings(): void {
   if (Object.keys(RUNTIME_SETTINGS).every((name) => name in process.env)) return;
-  const command = isExecutable
-    ? process.argv.slice(2)
-    : [...process.execArgv, ...process.argv.slice(1)];
   try {
-    process.execve?.(process.execPath, [process.execPath, ...command], {
-      ...RUNTIME_SETTINGS,
-      ...process.env,
-    });
+    beginAnew({ ...RUNTIME_SETTINGS, ...process.env });
   } catch (error) {
     note(`the node runs without its settings for Bun, and is slower: ${messageOf(error)}`);
   }
+}
+
+/** Replaces this process by the same program with another environment. */
+export function beginAnew(environment: NodeJS.ProcessEnv): void {
+  const command = isExecutable
+    ? process.argv.slice(2)
+    : [...process.execArgv, ...process.argv.slice(1)];
+  process.execve?.(process.execPath, [process.execPath, ...command], environment);
 }

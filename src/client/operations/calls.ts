@@ -30,12 +30,11 @@ import {
   keyPath,
   touchRequest,
 } from "../wire/wire.ts";
+import { isDurable, mayMove } from "../transport/moving-writes.ts";
 import { groupOf } from "../transport/key-partition.ts";
 
 /** A strong key that has moved to other nodes knows the idempotency keys of so many writes (docs/strong.md). */
 const STRONG_RETRIES_MIN = 8;
-/** On a slow link, a longer body delays the probe of its node too, so it does not move early. */
-const MOVED_BYTES_MAX = 64 * 1024;
 
 /** A key that the client has not written since its running calls of `getOrSet` began. */
 export interface Unwritten {
@@ -291,18 +290,16 @@ export class Calls {
     return group === undefined ? undefined : this.#options.ring?.ownersOf(bucket, group, false);
   }
 
-  /** Two concurrent attempts are harmless in a strong bucket, and for a plain PUT or DELETE of an ordinary one. */
-  #mayMove(bucket: string, { method, headers = {}, body = "" }: WireRequest): boolean {
-    if (isOutgoing(body) || body.length > MOVED_BYTES_MAX) return false;
+  #mayMove(bucket: string, { method, headers = {}, body }: WireRequest): boolean {
     const isPlain = method !== "PATCH" && !headers["If-Match"] && !headers["If-None-Match"];
-    return headers["X-Consistency"] === "STRONG" || (isPlain && !!this.#durableBuckets.get(bucket));
+    return mayMove(body, headers["X-Consistency"], isPlain && !!this.#durableBuckets.get(bucket));
   }
 
   #noteDurability(bucket: string, headers: Headers): void {
     const [buckets, acks] = [this.#durableBuckets, headers.get("X-Acks")];
     if (acks === null) return;
     const count = headers.has("X-Fencing-Token") ? STRONG_RETRIES_MIN : Infinity;
-    if (/durable=[1-9]/.test(acks)) buckets.set(bucket, count);
+    if (isDurable(acks)) buckets.set(bucket, count);
     else buckets.delete(bucket);
   }
 

@@ -44,7 +44,7 @@ export interface PoolNode {
 export type PoolOrder = "sticky" | "spread";
 
 export class NodePool {
-  readonly #nodes: PoolNode[];
+  #nodes: PoolNode[];
   readonly #order: PoolOrder;
   readonly #probe: ((node: PoolNode) => void) | undefined;
   #next = 0;
@@ -217,9 +217,12 @@ export class NodePool {
 
   /** Drops an address from the ring if a probe has met a node of another cluster there. */
   probed(node: PoolNode, cluster: string | undefined): void {
-    const index = this.#nodes.indexOf(node);
-    if (index < 0 || node.isGiven || cluster === undefined || cluster === node.cluster) return;
-    this.#nodes.splice(index, 1);
+    if (cluster !== undefined && cluster !== node.cluster) this.forget((each) => each === node);
+  }
+
+  /** Drops addresses that come from the ring. */
+  forget(isGone: (node: PoolNode) => boolean): void {
+    this.#nodes = this.#nodes.filter((node) => node.isGiven || !isGone(node));
     this.#next %= this.size;
   }
 }

@@ -72,7 +72,8 @@ export class RingView {
    * rotate among the replicas.
    */
   ownersOf(bucket: string, key: string, isWrite: boolean): readonly string[] {
-    if (this.#platform.nowMs() >= this.#dueMs) void this.#refresh();
+    // After a failure the old ring is kept, and a later request tries again.
+    if (this.#platform.nowMs() >= this.#dueMs) this.refresh().catch(() => undefined);
     if (this.#ring === undefined) return NO_OWNERS;
     const { replicasOf, partitionBits } = this.#ring;
     const owners = replicasOf(partitionOfKey(bucket, groupOf(bucket, key) ?? key, partitionBits));
@@ -82,22 +83,23 @@ export class RingView {
     return [...owners.slice(start), ...owners.slice(0, start)];
   }
 
-  /** Never rejects. */
-  async #refresh(): Promise<void> {
+  /**
+   * Resolves to the ids of all nodes in the ring, or to `undefined` if that has not been read again.
+   *
+   * @param isWhole reads the ring also if the layout is unchanged, for the nodes that have moved or returned
+   */
+  async refresh(isWhole?: boolean): Promise<readonly string[] | undefined> {
     this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
-    try {
-      // The shapes are those of docs/rest.md; the responses come from nodes.
-      const cluster = (await this.#read("/v1/cluster")) as { id?: string; layoutVersion: number };
-      const tag = clusterTagOf(cluster.id ?? "");
-      if (cluster.layoutVersion !== this.layoutVersion || tag !== this.#cluster)
-        await this.#readRing();
-      this.#cluster = tag;
-      this.#unprobed = new Map(this.#addresses);
-      for (const id of this.#addresses.keys()) void this.#meet(id);
-      this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
-    } catch {
-      // The old ring is kept, and a later request tries again.
-    }
+    // The shapes are those of docs/rest.md; the responses come from nodes.
+    const cluster = (await this.#read("/v1/cluster")) as { id?: string; layoutVersion: number };
+    const tag = clusterTagOf(cluster.id ?? "");
+    const isNew = isWhole || cluster.layoutVersion !== this.layoutVersion || tag !== this.#cluster;
+    const ids = isNew ? await this.#readRing() : undefined;
+    this.#cluster = tag;
+    this.#unprobed = new Map(this.#addresses);
+    for (const id of this.#addresses.keys()) void this.#meet(id);
+    this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
+    return ids;
   }
 
   #read(path: string): Promise<unknown> {
@@ -105,7 +107,7 @@ export class RingView {
     return this.#transport.run({ method: "GET", path }, call, readJson);
   }
 
-  async #readRing(): Promise<void> {
+  async #readRing(): Promise<string[]> {
     const ring = (await this.#read("/v1/cluster/ring?compact=1")) as CompactRing;
     const { layoutVersion, q, n, nodes, replicas } = ring;
     const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
@@ -116,6 +118,7 @@ export class RingView {
       replicasOf: (partition) =>
         replicas.slice(partition * n, partition * n + n).map((at) => nodes[at]!.id),
     };
+    return nodes.map(({ id }) => id);
   }
 
   /**

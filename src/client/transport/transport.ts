@@ -47,6 +47,8 @@ import { SHORT_BODY_BYTES } from "../wire/long-body.ts";
 import { type WireRequest, isOutgoing } from "../wire/wire.ts";
 import { RetryBudget } from "./retry-budget.ts";
 
+export const TIMEOUT_MS_DEFAULT: number = 10_000;
+export const RETRIES_DEFAULT: number = 3;
 /** An attempt is given at least this, as long as the call has it. */
 const ATTEMPT_MS_MIN = 50;
 /** The default limit on the reads, and on the writes, that are in flight to one node ... */
@@ -265,7 +267,8 @@ export class Transport {
     if (next.countsAs === "overload") running.overloadCount++;
     if (next.countsAs === "wait") running.waitCount++;
     if (error.retry === "safe-with-idempotency-key") running.isUncertain = call.isWrite;
-    if (running.isUncertain) running.request.onUncertain?.();
+    const asking = running.isUncertain && running.request.onUncertain?.(error, state.leftMs);
+    if (asking) await asking.then(() => (clock.spentMs += platform.nowMs() - nowMs));
     if (next.pauseMs > 0) await sleep(platform, next.pauseMs, call.signal);
     clock.spentMs += next.pauseMs;
   }
@@ -285,7 +288,8 @@ export class Transport {
   #budgetMs(running: Running): number {
     if (running.outgoing !== undefined) return running.timeoutMs;
     const leftMs = running.deadlineMs - running.clock.spentMs;
-    if (isLastAttempt(running, this.options) || running.isHurried) return Math.max(leftMs, 1);
+    if (isLastAttempt(running, this.options) || running.isHurried || running.call.needsAllTime)
+      return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
 }

@@ -53,8 +53,12 @@ export interface WireRequest {
   readonly sentMs?: number | undefined;
   /** It is not retried. */
   readonly isOnce?: boolean;
-  /** Is called before a retry that follows an attempt with an unknown outcome. */
-  readonly onUncertain?: () => void;
+  /** Is called before a retry that follows an attempt with an unknown outcome. If it rejects, so does the call. */
+  readonly onUncertain?: (error: RequestError, leftMs: number) => Promise<void> | undefined;
+  /** The headers of another program's request. They are sent unchecked, also empty ones, and override all others. */
+  readonly passedHeaders?: HeaderFields;
+  /** It takes a connection of its own, on which no runtime repeats it unseen. */
+  readonly isAlone?: boolean;
 }
 
 const CONTROL = /[\x00-\x08\n-\x1f\x7f]/;
@@ -161,13 +165,15 @@ function escaped(value: string | number | Uint8Array): string {
  * is refused.
  */
 export function requestInit(
-  { method, headers, body }: WireRequest,
+  { method, headers, body, passedHeaders, isAlone }: WireRequest,
   more: HeaderFields,
 ): RequestInit {
   const given: Record<string, string> = {};
   addHeaders(given, more);
   addHeaders(given, headers);
+  Object.assign(given, passedHeaders);
   const request: RequestInit = { method, headers: given, redirect: "manual" };
+  if (isAlone) request.keepalive = false;
   // A view of a plain buffer; TypeScript also thinks of shared memory here.
   if (body !== undefined && !isOutgoing(body))
     request.body = body as string | Uint8Array<ArrayBuffer>;

@@ -76,4 +76,6 @@ export declare class NodePool {
 	learn(id: string, url: string, cluster: string): void;
 	/** Drops an address from the ring if a probe has met a node of another cluster there. */
 	probed(node: PoolNode, cluster: string | undefined): void;
+	/** Drops addresses that come from the ring. */
+	forget(isGone: (node: PoolNode) => boolean): void;
 }

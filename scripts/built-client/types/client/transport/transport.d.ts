@@ -1,6 +1,8 @@
 import { Attempts, type Reader } from "./attempts.js";
 import { type TransportCall, type TransportOptions } from "./running-call.js";
 import { type WireRequest } from "../wire/wire.js";
+export declare const TIMEOUT_MS_DEFAULT: number;
+export declare const RETRIES_DEFAULT: number;
 /** The default limit on the reads, and on the writes, that are in flight to one node ... */
 export declare const CONCURRENCY_DEFAULT: number;
 /** Nodes keep an idempotency key for ten minutes, and the retry needs time to arrive. */

@@ -36,8 +36,12 @@ export interface WireRequest {
 	readonly sentMs?: number | undefined;
 	/** It is not retried. */
 	readonly isOnce?: boolean;
-	/** Is called before a retry that follows an attempt with an unknown outcome. */
-	readonly onUncertain?: () => void;
+	/** Is called before a retry that follows an attempt with an unknown outcome. If it rejects, so does the call. */
+	readonly onUncertain?: (error: RequestError, leftMs: number) => Promise<void> | undefined;
+	/** The headers of another program's request. They are sent unchecked, also empty ones, and override all others. */
+	readonly passedHeaders?: HeaderFields;
+	/** It takes a connection of its own, on which no runtime repeats it unseen. */
+	readonly isAlone?: boolean;
 }
 /**
 * The path of a bucket. An invalid name would address another path: `b/k` a key, `..` whatever lies
@@ -58,7 +62,7 @@ export declare function addressOf(url: string, { path, query }: WireRequest): st
 * `redirect` is "manual" because Workers have no "error"; a redirect response has no `X-Node` and
 * is refused.
 */
-export declare function requestInit({ method, headers, body }: WireRequest, more: HeaderFields): RequestInit;
+export declare function requestInit({ method, headers, body, passedHeaders, isAlone }: WireRequest, more: HeaderFields): RequestInit;
 export declare function isOutgoing(body: WireRequest["body"]): body is OutgoingBody;
 /** Cloudflare has statuses of its own, from 520 to 530, for an origin that fails. 524 is its timeout. */
 export declare function standardStatus(status: number): number;

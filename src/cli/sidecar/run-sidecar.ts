@@ -1,0 +1,110 @@
+/** `hutch sidecar`: one sidecar in the foreground, from its options to its exit code. It loads no module of a node. */
+import { resolve } from "node:path";
+import { HutchError } from "../../base/errors.ts";
+import { isEverywhere, numericHost, travelsReadable } from "../../base/machine/this-machine.ts";
+import { createBunLogger } from "../../bun/logger/logger.ts";
+import { withSockets } from "../../client/platform/node-send.ts";
+import { runtimeOf } from "../../client/platform/runtime.ts";
+import { trustingSend } from "../../client/platform/trust.ts";
+import { webPlatform } from "../../client/platform/web-platform.ts";
+import { shownUrl, socketOf } from "../../client/wire/node-url.ts";
+import type { Send } from "../../client/wire/wire.ts";
+import { SETTINGS } from "../../config.ts";
+import { formatAddress } from "../../config/setting-kinds.ts";
+import type { Logger } from "../../ports/logger.ts";
+import type { SidecarPlatform } from "../../sidecar/nodes.ts";
+import { Sidecar } from "../../sidecar/sidecar.ts";
+import { urlOf, urlsFrom } from "../console/connect.ts";
+import { authoritiesFile, authoritiesFrom, tokenFrom } from "../console/credentials.ts";
+import { EXIT, exitCodeOf } from "../console/exit-codes.ts";
+import type { Options } from "../console/option-values.ts";
+import { ownVariable } from "../console/setting-options.ts";
+import { READY_MARK, print, styled } from "../console/terminal.ts";
+import { ClientPort } from "../serve/client-port.ts";
+import { Ending } from "../serve/ending.ts";
+import { type SidecarSettings, sidecarSettings } from "./sidecar-settings.ts";
+
+export async function runSidecar(options: Options): Promise<void> {
+  const settings = sidecarSettings(options);
+  const { listen, socket, logLevel: level, logFormat: format } = settings;
+  const urls = nodeUrls(options, settings);
+  const logger = createBunLogger({ level, format });
+  // Both report an unusable file now, and not with the first request.
+  authoritiesFrom(options);
+  const hasToken = tokenFrom(options) !== "";
+  if (hasToken && urls.some(travelsReadable)) logger.warn("tokens_unencrypted");
+  const sidecar = new Sidecar({
+    urls,
+    ringToken: () => tokenFrom(options),
+    hosts: [listen.host, ...listOf(settings.hostNames)],
+    origins: listOf(settings.allowedOrigins),
+    platform: sidecarPlatform(urls, authoritiesFile(options), logger),
+    logger,
+  });
+  const ending = new Ending();
+  process.on("SIGHUP", () => ending.onHangUp());
+  const idleTimeout = SETTINGS.idleTimeoutMs.default / 1000;
+  const { host: hostname, port } = listen;
+  const server = new ClientPort({ app: sidecar, hostname, port, logger, idleTimeout });
+  await server.takeSocket(settings).catch(async (thrown: unknown) => {
+    await server.stop(0);
+    throw thrown;
+  });
+  sidecar.start();
+  const url = urlOf({ listen: { host: hostname, port: server.port }, tlsCert: "" });
+  const also = socket === "" ? "" : `, also at unix:${socket}`;
+  print(`${styled("bold", "hutch sidecar")}${READY_MARK}${url}, for ${urls.map(shownUrl)}${also}`);
+  const failure = await ending.reason;
+  if (failure === undefined) logger.info("sidecar_stopping");
+  else logger.error("sidecar_failed", { code: failure.code, reason: failure.message });
+  sidecar.stop();
+  await server.stop(failure === undefined ? settings.shutdownTimeoutMs : 0);
+  process.exit(failure === undefined ? EXIT.ok : exitCodeOf(failure));
+}
+
+/** @param ca the file of the only authorities to trust; "" for those of the system */
+export function sidecarPlatform(
+  urls: readonly string[],
+  ca: string,
+  logger: Logger,
+): SidecarPlatform {
+  const has = (protocol: string): boolean => urls.some((url) => url.startsWith(protocol));
+  const direct = (has("https:") && ca !== "" && trustingSend(ca)) || webPlatform.send;
+  const send: Send = has("unix:") ? withSockets(runtimeOf()!, direct) : direct; // this is Bun
+  return {
+    ...webPlatform,
+    send,
+    sendEncoded: (url, request) => send(url, Object.assign(request, { decompress: false })),
+    fetchLimit: undefined,
+    newIdempotencyKey: () => crypto.randomUUID(),
+    warn: (reason) => logger.warn("different_clusters", { reason }),
+  };
+}
+
+/** A command's default is the local node, whose address the sidecar takes itself. */
+function nodeUrls(options: Options, settings: SidecarSettings): string[] {
+  if (!(options["url"] ?? ownVariable("HUTCH_URL")))
+    throw new HutchError("usage", "Cannot start without nodes: name at least one with --url");
+  const urls = urlsFrom(options);
+  const own = urls.find((url) => isOwn(url, settings));
+  if (own === undefined) return urls;
+  throw new HutchError(
+    "bad-config",
+    `Cannot use ${shownUrl(own)} as a node: the sidecar itself listens there; name the nodes with --url, ` +
+      `or choose another --listen than ${formatAddress(settings.listen)}`,
+  );
+}
+
+function isOwn(url: string, { listen, socket }: SidecarSettings): boolean {
+  const path = socketOf(url)?.path;
+  if (path !== undefined) return socket !== "" && resolve(path) === resolve(socket);
+  const { hostname, port, protocol } = new URL(url);
+  if (Number(port || (protocol === "http:" ? 80 : 443)) !== listen.port) return false;
+  const host = numericHost(hostname.replaceAll(/[[\]]/g, ""));
+  const isLocal = ["127.0.0.1", "::1"].includes(host) || isEverywhere(host);
+  return host === numericHost(listen.host) || (isLocal && isEverywhere(listen.host));
+}
+
+function listOf(text: string): string[] {
+  return text.split(",").filter((item) => item !== "");
+}

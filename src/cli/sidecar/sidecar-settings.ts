@@ -1,0 +1,64 @@
+/** The settings that a sidecar shares with a node. They come from flags and variables; a file would be a node's. */
+import { type Command, Option } from "commander";
+import { HutchError } from "../../base/errors.ts";
+import { atHome } from "../../base/machine/home.ts";
+import { isLoopback } from "../../base/machine/this-machine.ts";
+import { homeFolder } from "../../bun/home-folder.ts";
+import { type AnySetting, type Config, SETTINGS, settingName, variableName } from "../../config.ts";
+import { isLinkVariable } from "../../config/foreign-variables.ts";
+import { Complaint, formatAddress } from "../../config/setting-kinds.ts";
+import type { Options } from "../console/option-values.ts";
+import { ownVariable } from "../console/setting-options.ts";
+
+const ABOUT = {
+  listen: "HTTP address for the application",
+  socket: "Unix socket on which to serve too",
+  socketAccess: "users who may connect to the socket: owner, group or all",
+  hostNames: "host names that callers may use besides localhost and the host of --listen",
+  allowedOrigins: "origins whose web pages may use the sidecar (CORS)",
+  insecureBindPublic:
+    "allow a --listen beyond loopback, where tokens and values travel unencrypted",
+  shutdownTimeoutMs: "how long to wait for requests in flight after SIGTERM",
+  logLevel: "lowest severity that is logged",
+  logFormat: "format of log lines",
+} as const;
+
+type SidecarKey = keyof typeof ABOUT;
+export type SidecarSettings = Pick<Config, SidecarKey>;
+
+const KEYS = Object.keys(ABOUT) as SidecarKey[]; // the keys of a constant object are known
+
+export function addSidecarSettings(command: Command): void {
+  for (const key of KEYS) {
+    const { kind, default: defaultValue }: AnySetting = SETTINGS[key];
+    const value = kind.placeholder === "" ? "" : ` <${kind.placeholder}>`;
+    const shown = value === "" ? "" : kind.show(defaultValue);
+    const suffix = shown === "" ? "" : ` (default: ${shown})`;
+    command.option(`--${settingName(key)}${value}`, ABOUT[key] + suffix);
+  }
+}
+
+/** @throws HutchError `bad-config` */
+export function sidecarSettings(options: Options): SidecarSettings {
+  // Each value has been read by the kind of its setting.
+  const settings = Object.fromEntries(
+    KEYS.map((key) => [key, valueOf(options, key)]),
+  ) as SidecarSettings;
+  if (isLoopback(settings.listen.host) || settings.insecureBindPublic) return settings;
+  throw new HutchError(
+    "bad-config",
+    `Cannot listen on ${formatAddress(settings.listen)}: other machines can reach it, and a sidecar has no TLS; ` +
+      "listen on 127.0.0.1 or a socket, or accept that with --insecure-bind-public",
+  );
+}
+
+function valueOf(options: Options, key: SidecarKey): unknown {
+  const { kind, default: defaultValue }: AnySetting = SETTINGS[key];
+  const [flag, variable] = [`--${settingName(key)}`, variableName(key)];
+  const [typed, text] = [options[new Option(flag).attributeName()], ownVariable(variable)];
+  const raw = typed ?? (text === "" || isLinkVariable(variable, text) ? undefined : text);
+  if (raw === undefined) return defaultValue;
+  const value = kind.read(key === "socket" ? atHome(String(raw), homeFolder()) : raw);
+  if (!(value instanceof Complaint)) return value;
+  throw new HutchError("bad-config", `${typed === undefined ? variable : flag}: ${value.message}`);
+}

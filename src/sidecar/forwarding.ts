@@ -1,0 +1,174 @@
+/**
+ * One request of a caller as a call of the client's transport, which chooses the nodes and retries.
+ *
+ * Invariants:
+ * - After an unknown outcome, only a request that is harmless or that the nodes recognise is sent again (`effects.ts`).
+ *   Any other has a connection of its own if the runtime would repeat it on a kept one.
+ * - The caller gets a node's response unchanged, unless that would hide an unknown outcome, or advise a retry with a
+ *   key that the caller does not have.
+ */
+import { EMPTY_BYTES, utf8Text } from "../base/bytes.ts";
+import { HutchError } from "../base/errors.ts";
+import { UPLOAD_SILENT_MS } from "../client/operations/upload.ts";
+import { mayMove } from "../client/transport/moving-writes.ts";
+import type { TransportCall } from "../client/transport/running-call.ts";
+import { RequestError } from "../client/values/errors.ts";
+import { type WireRequest, isOutgoing, problemOf } from "../client/wire/wire.ts";
+import { FinalUncertainty, type NodeAnswer, answerOf } from "./answers.ts";
+import { type Effect, bucketOf, operationsOf } from "./effects.ts";
+import type { Incoming } from "./incoming.ts";
+import type { Nodes } from "./nodes.ts";
+import type { Recognition } from "./recognition.ts";
+
+/** Bun repeats these methods by itself when a kept connection breaks. */
+const RESENT: readonly string[] = ["GET", "HEAD", "OPTIONS", "PUT", "DELETE"];
+/** By default, a node refuses a longer timeout. */
+const TIMEOUT_MS_MAX = 60_000;
+
+export interface Route {
+  readonly nodes: Nodes;
+  readonly recognition: Recognition;
+}
+
+export class Forwarding {
+  readonly #route: Route;
+  readonly #incoming: Incoming;
+  readonly #effect: Effect;
+  readonly #body: WireRequest["body"];
+  readonly #bucket: string | undefined;
+  readonly #hasOwnKey: boolean;
+  #isUncertain = false;
+  /** The last problem that was a response, and the error that stands for it. */
+  #refusal: readonly [NodeAnswer, RequestError] | undefined;
+
+  constructor(route: Route, incoming: Incoming, effect: Effect, body?: WireRequest["body"]) {
+    const takesKey = effect === "overwrite" || effect === "change";
+    this.#route = route;
+    this.#incoming = incoming;
+    this.#effect = effect;
+    this.#body = body;
+    this.#bucket = takesKey ? bucketOf(incoming) : undefined;
+    this.#hasOwnKey = takesKey && !incoming.hasIdempotencyKey;
+  }
+
+  /** @param allowedMs replaces the caller's staleness bound */
+  run(allowedMs?: number): Promise<NodeAnswer> {
+    const [incoming, body, effect] = [this.#incoming, this.#body, this.#effect];
+    const { nodes, recognition } = this.#route;
+    const { method, head, named } = incoming;
+    const headers = incoming.passedHeaders();
+    if (allowedMs !== undefined) headers["x-max-staleness"] = `${allowedMs}ms`;
+    if (this.#hasOwnKey)
+      headers["idempotency-key"] = nodes.transport.options.platform.newIdempotencyKey();
+    if (isOutgoing(body) && !head.isChunked) headers["content-length"] = `${head.contentLength}`;
+    const isKnown = this.#bucket !== undefined && recognition.isKnown(this.#bucket);
+    const request: WireRequest = {
+      method: method as WireRequest["method"], // a node refuses the others
+      path: incoming.target,
+      passedHeaders: headers,
+      body,
+      hasNewKey: this.#hasOwnKey || head.isFirstAttempt,
+      isAlone: (effect === "other" || (effect === "change" && !isKnown)) && RESENT.includes(method),
+      onUncertain: (error, leftMs) => this.#beforeRepeat(error, leftMs),
+    };
+    const isWrite = effect !== "read" && effect !== "touch";
+    const call: TransportCall = {
+      isWrite,
+      owners: named ? nodes.ownersOf(named, isWrite) : namedNodeOf(incoming),
+      timeoutMs: this.#timeoutMs(headers),
+      signal: incoming.signal,
+      isSmall: named !== undefined && !isOutgoing(body),
+      mayMove: isKnown && mayMove(body, head.consistency, effect === "overwrite"),
+      needsAllTime: effect === "other",
+    };
+    return nodes.transport
+      .run(request, call, (response) => this.#read(response))
+      .catch((thrown: unknown) => this.#afterFailure(thrown));
+  }
+
+  /** The transport tells each node its share of the time. A timeout that it cannot divide is passed on as it is. */
+  #timeoutMs(headers: Record<string, string>): number | undefined {
+    const { timeout, timeoutMs } = this.#incoming;
+    const isStreamed = isOutgoing(this.#body);
+    const isLong = timeoutMs !== undefined && timeoutMs > TIMEOUT_MS_MAX;
+    if (timeout !== undefined && (timeoutMs === undefined || isLong || isStreamed))
+      headers["X-Timeout"] = timeout;
+    if (isLong) this.#incoming.allowSilence(0);
+    return isStreamed ? Math.max(UPLOAD_SILENT_MS, timeoutMs ?? 0) : timeoutMs;
+  }
+
+  /** Throws the problems that another attempt may overcome, and those that must not hide an unknown outcome. */
+  #read(response: Response): NodeAnswer | Promise<NodeAnswer> {
+    const { status, headers } = response;
+    if (this.#bucket !== undefined) this.#route.recognition.note(this.#bucket, headers);
+    const isPassing = status >= 500 || status === 408 || status === 429;
+    if (isPassing || (this.#isUncertain && status >= 400)) return this.#refuse(response);
+    return answerOf(response, this.#incoming.method);
+  }
+
+  async #refuse(response: Response): Promise<never> {
+    const answer = await answerOf(response, this.#incoming.method);
+    const { status, headers, body } = answer;
+    const text = utf8Text(body instanceof Uint8Array ? body : EMPTY_BYTES);
+    const error = await problemOf(new Response(text, { status, headers }));
+    this.#refusal = [answer, error];
+    throw error;
+  }
+
+  /** Rejects unless another attempt may follow one with an unknown outcome. */
+  async #beforeRepeat(error: RequestError, leftMs: number): Promise<void> {
+    if (this.#isUncertain) return;
+    if (
+      this.#effect === "other" ||
+      (this.#effect === "change" && !(await this.#isRecognised(leftMs)))
+    )
+      throw error;
+    this.#isUncertain = true;
+  }
+
+  async #isRecognised(leftMs: number): Promise<boolean> {
+    const buckets =
+      this.#bucket === undefined
+        ? operationsOf(this.#body)?.flatMap(({ op, bucket }) => (op === "get" ? [] : [bucket]))
+        : [this.#bucket];
+    return !!buckets && this.#route.recognition.holdsFor(buckets, this.#incoming, leftMs / 2);
+  }
+
+  #afterFailure(thrown: unknown): NodeAnswer {
+    if (!(thrown instanceof RequestError)) throw thrown;
+    const [answer, refusal] = this.#refusal ?? [];
+    const isWrite = this.#effect !== "read" && this.#effect !== "touch";
+    const isUnknown = isWrite && mayBeApplied(thrown);
+    // The transport copies an error to add to its message, and changes its code if it hides an unknown outcome.
+    const isOfNode =
+      answer?.headers.has("X-Node") &&
+      thrown.status === answer.status &&
+      thrown.code === refusal?.code;
+    if (isOfNode && !(isUnknown && this.#hasOwnKey)) return answer!;
+    if (!isUnknown) throw ownRefusal(thrown);
+    const { message } = thrown;
+    if (!this.#hasOwnKey && this.#incoming.hasIdempotencyKey)
+      throw new HutchError("write-indeterminate", message);
+    throw new FinalUncertainty(
+      `${message}; the write may have been applied, so read before you repeat it`,
+    );
+  }
+}
+
+/** The node that a request names needs no other one to reach it. */
+export function namedNodeOf(incoming: Incoming): string[] {
+  const name = incoming.request.headers.get("X-Node") ?? incoming.parameter("node");
+  return name ? [name] : [];
+}
+
+/** A success without `X-Node` may come from a proxy that has dropped the header. */
+function mayBeApplied({ code, retry, status }: RequestError): boolean {
+  const isSuccess = status > 0 && status < 400;
+  return retry === "safe-with-idempotency-key" || code === "write-indeterminate" || isSuccess;
+}
+
+/** For a request that has had no effect. The transport has codes that REST does not know. */
+function ownRefusal({ code, message }: RequestError): HutchError {
+  const isKept = code === "read-timeout" || code === "overloaded" || code === "rate-limited";
+  return new HutchError(isKept ? code : "unavailable", message);
+}

@@ -1,0 +1,137 @@
+/**
+ * The sidecar's knowledge of the cluster: its nodes, their health, and the ring, which it follows also while idle.
+ *
+ * Invariant: the sidecar's own token is known only to the transport that reads the ring. That of callers' requests
+ * shares nothing with it but the nodes.
+ */
+import { messageOf } from "../base/errors.ts";
+import { type Platform, sleep } from "../client/platform/platform.ts";
+import { AddressCheck } from "../client/transport/address-check.ts";
+import { NodePool } from "../client/transport/node-pool.ts";
+import { probeHealth } from "../client/transport/probe.ts";
+import { RingView } from "../client/transport/ring-view.ts";
+import { RETRIES_DEFAULT, TIMEOUT_MS_DEFAULT, Transport } from "../client/transport/transport.ts";
+import { RequestError } from "../client/values/errors.ts";
+import { readJson } from "../client/wire/readings.ts";
+import type { Send } from "../client/wire/wire.ts";
+import type { Logger } from "../ports/logger.ts";
+import type { NamedKey } from "./incoming.ts";
+import { RING_EVERY_MS } from "./limits.ts";
+
+/** The pause after a failure, and while the sidecar knows only a part of the nodes that it has just heard of. */
+const RING_AGAIN_MS = 1000;
+const READY_MS = 1000;
+
+export interface SidecarPlatform extends Platform {
+  /** As `send`, but it neither asks for a content encoding nor undoes one. */
+  readonly sendEncoded: Send;
+  readonly wallMs: () => number;
+}
+
+export interface NodesOptions {
+  readonly urls: readonly string[];
+  /** Is asked for each reading of the ring; "" for none. */
+  readonly ringToken: () => string;
+  readonly platform: SidecarPlatform;
+  readonly logger: Logger;
+}
+
+type RingState = "unread" | "followed" | "refused" | "failing";
+
+export class Nodes {
+  /** For the requests of callers. It has no token. */
+  readonly transport: Transport;
+  readonly pool: NodePool;
+  readonly #options: NodesOptions;
+  /** A socket does not tell whether the ports of the nodes have TLS, so it leads to no ring. */
+  readonly #ring: RingView | undefined;
+  #state: RingState = "unread";
+  #readiness: Promise<unknown> | undefined;
+
+  constructor(options: NodesOptions) {
+    const { urls, platform, ringToken: token } = options;
+    const firstIndex = Math.floor(platform.random() * urls.length);
+    const pool: NodePool = new NodePool(urls, "spread", firstIndex, (node) => {
+      void probeHealth(platform, pool, node);
+    });
+    const rules = {
+      pool,
+      retries: RETRIES_DEFAULT,
+      timeoutMs: TIMEOUT_MS_DEFAULT,
+      isRetryingProblems: true,
+      isPatient: true,
+    };
+    this.#options = options;
+    this.pool = pool;
+    this.transport = new Transport({
+      ...rules,
+      platform: { ...platform, send: platform.sendEncoded },
+      addressCheck: urls.length > 1 ? new AddressCheck(platform, urls) : undefined,
+    });
+    const protocol = ["https:", "http:"].find((one) => urls.some((url) => url.startsWith(one)));
+    this.#ring =
+      protocol === undefined
+        ? undefined
+        : new RingView(new Transport({ ...rules, platform, token }), pool, platform, protocol);
+  }
+
+  /** 0 while no ring is followed. */
+  get layoutVersion(): number {
+    return this.#state === "refused" ? 0 : (this.#ring?.layoutVersion ?? 0);
+  }
+
+  /** A node forwards a key that is not UTF-8. */
+  ownersOf({ bucket, text }: NamedKey, isWrite: boolean): readonly string[] {
+    if (text === undefined || this.layoutVersion === 0) return [];
+    return this.#ring!.ownersOf(bucket, text, isWrite); // it has a layout
+  }
+
+  /** Resolves if a node is ready. Simultaneous callers share one question. */
+  ready(): Promise<unknown> {
+    const call = { isWrite: false, awaitsNode: false, timeoutMs: READY_MS };
+    return (this.#readiness ??= this.transport
+      .run({ method: "GET", path: "/readyz" }, call, readJson)
+      .finally(() => (this.#readiness = undefined)));
+  }
+
+  /** Reads the ring until the signal aborts. Never rejects. */
+  async follow(signal: AbortSignal): Promise<void> {
+    const { platform, logger } = this.#options;
+    const ring = this.#ring;
+    if (ring === undefined)
+      return logger.warn("ring_unread", {
+        reason: "only sockets are given, so only they are used",
+      });
+    while (!signal.aborted) {
+      const pauseMs = (await this.#read(ring)) * (0.5 + platform.random());
+      // It rejects only when the signal aborts.
+      await sleep(platform, pauseMs, signal).catch(() => undefined);
+    }
+  }
+
+  /** Returns the mean pause before the next reading. */
+  async #read(ring: RingView): Promise<number> {
+    const { logger } = this.#options;
+    const [state, version] = [this.#state, ring.layoutVersion];
+    try {
+      const ids = new Set(await ring.refresh(true));
+      this.pool.forget(({ id, health }) => !ids.has(id) && health.state === "down");
+      this.#state = "followed";
+      if (state === "followed" && version === ring.layoutVersion) return RING_EVERY_MS;
+      logger.info("ring_followed", { layoutVersion: ring.layoutVersion, nodes: ids.size });
+    } catch (thrown) {
+      const reason = messageOf(thrown);
+      if (thrown instanceof RequestError && [401, 403].includes(thrown.status)) {
+        this.#state = "refused";
+        this.pool.forget(() => true);
+        const remedy = "only --url is used; give the sidecar a token with the role read";
+        if (state !== "refused") logger.warn("ring_refused", { reason, remedy });
+        return RING_EVERY_MS;
+      }
+      if (state === "refused" || state === "failing") return RING_AGAIN_MS;
+      this.#state = "failing";
+      logger.warn("ring_unread", { reason });
+    }
+    return RING_AGAIN_MS;
+  }
+}

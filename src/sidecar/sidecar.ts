@@ -1,0 +1,218 @@
+/**
+ * A server for the REST API that stores nothing and is no member of the cluster
+ * (docs/decisions/interfaces.md#the-sidecar).
+ *
+ *   request -> guard -> health and metrics
+ *                    -> hot keys
+ *                    -> limits -> body -> forwarding -> the client's transport -> a node
+ */
+import { HutchError, messageOf } from "../base/errors.ts";
+import { Cors } from "../http/gate/cors.ts";
+import { Guard } from "../http/gate/guard.ts";
+import type { HttpServer } from "../http/request/request-context.ts";
+import { causeFields, restCodeOf } from "../http/text/problem.ts";
+import { type NodeAnswer, ownHeaders, ownProblem, responseOf } from "./answers.ts";
+import { bodyOf, keptBytesOf } from "./bodies.ts";
+import { type Effect, effectOf } from "./effects.ts";
+import { Forwarding, type Route, namedNodeOf } from "./forwarding.ts";
+import { HotKeys } from "./hot-keys.ts";
+import { Incoming } from "./incoming.ts";
+import { KEPT_BYTES_MAX, REQUESTS_MAX, STREAMS_MAX } from "./limits.ts";
+import { Nodes, type NodesOptions } from "./nodes.ts";
+import { Recognition } from "./recognition.ts";
+import { SidecarMetrics } from "./sidecar-metrics.ts";
+import { Streams } from "./streams.ts";
+
+export interface SidecarOptions extends NodesOptions {
+  /** The names that callers may use, besides the loopback ones. */
+  readonly hosts: readonly string[];
+  readonly origins: readonly string[];
+}
+
+type Answer = Response | Promise<Response>;
+
+export class Sidecar {
+  readonly #options: SidecarOptions;
+  readonly #guard: Guard;
+  readonly #cors: Cors | undefined;
+  readonly #route: Route;
+  readonly #hotKeys: HotKeys;
+  readonly #streams = new Streams();
+  readonly #metrics: SidecarMetrics;
+  readonly #stopping = new AbortController();
+  #requestCount = 0;
+  #keptBytes = 0;
+
+  constructor(options: SidecarOptions) {
+    const { hosts, origins, platform } = options;
+    const nodes = new Nodes(options);
+    this.#options = options;
+    this.#guard = new Guard(hosts, origins);
+    this.#cors = origins.length > 0 ? new Cors(origins) : undefined;
+    this.#route = { nodes, recognition: new Recognition(nodes.transport) };
+    this.#hotKeys = new HotKeys(platform, async (incoming, allowedMs) => {
+      this.#admit(incoming, 0);
+      this.#requestCount++;
+      try {
+        return await new Forwarding(this.#route, incoming, "read").run(allowedMs);
+      } finally {
+        this.#requestCount--;
+      }
+    });
+    this.#metrics = new SidecarMetrics({
+      requests: () => this.#requestCount,
+      streams: () => this.#streams.count,
+      hotHits: () => this.#hotKeys.hitCount,
+      nodes: () => nodes.pool.size,
+      layoutVersion: () => nodes.layoutVersion,
+    });
+  }
+
+  /** Begins to follow the ring. Requests are served without it too. */
+  start(): void {
+    void this.#route.nodes.follow(this.#stopping.signal);
+  }
+
+  /** Ends the watches and the work in the background. Other requests go on. */
+  stop(): void {
+    this.#stopping.abort();
+    this.#streams.stop();
+  }
+
+  fetch(request: Request, server?: Partial<HttpServer>): Answer {
+    if (this.#cors === undefined) return this.#answer(request, server);
+    return this.#cors.around(request, () => this.#answer(request, server));
+  }
+
+  #answer(request: Request, server: Partial<HttpServer> | undefined): Answer {
+    this.#metrics.requests.value++;
+    return this.#serve(new Incoming(request, server));
+  }
+
+  #serve(incoming: Incoming): Answer {
+    try {
+      this.#guard.admit(incoming);
+      const hot = this.#hotKeys.read(incoming);
+      if (hot instanceof Promise) return this.#awaitHot(incoming, hot);
+      return hot ?? (incoming.named ? undefined : this.#own(incoming)) ?? this.#forward(incoming);
+    } catch (thrown) {
+      return this.#problem(incoming, thrown);
+    }
+  }
+
+  /** Only the request that loads a hot key counts as waiting. */
+  #awaitHot(incoming: Incoming, hot: Promise<Response | undefined>): Promise<Response> {
+    return hot
+      .then((response) => response ?? this.#forward(incoming))
+      .catch((thrown: unknown) => {
+        // The caller whose request it shared has left.
+        const isOrphaned = thrown instanceof DOMException && !incoming.signal.aborted;
+        return isOrphaned ? this.#serve(incoming) : this.#problem(incoming, thrown);
+      });
+  }
+
+  /** Serves the sidecar's own routes, and refuses a change that would reach an arbitrary node. */
+  #own(incoming: Incoming): Answer | undefined {
+    const { path, method } = incoming;
+    if (incoming.isRead) {
+      // Without `X-Cluster`, no client or sidecar takes this address for a node.
+      if (path === "/healthz") return Response.json({ status: "ok" }, { headers: this.#headers() });
+      if (path === "/readyz") return this.#readiness(incoming);
+      return path === "/metrics" ? this.#metrics.answer(this.#headers()) : undefined;
+    }
+    if (!path.startsWith("/v1/admin/") || method === "OPTIONS") return undefined;
+    if (namedNodeOf(incoming).length > 0) return undefined;
+    throw new HutchError(
+      "bad-request",
+      `Cannot ${method} "${path.slice(0, 64)}" through a sidecar: it changes one node; name that with ?node=NAME`,
+    );
+  }
+
+  async #readiness(incoming: Incoming): Promise<Response> {
+    if (this.#stopping.signal.aborted)
+      return this.#problem(
+        incoming,
+        new HutchError("shutting-down", "Cannot serve: the sidecar is stopping"),
+      );
+    try {
+      await this.#route.nodes.ready();
+      return Response.json({ status: "ready" }, { headers: this.#headers() });
+    } catch (thrown) {
+      const detail = `Cannot find a node that is ready: ${messageOf(thrown)}`;
+      return this.#problem(incoming, new HutchError("unavailable", detail));
+    }
+  }
+
+  /** @throws HutchError `overloaded` */
+  #forward(incoming: Incoming): Promise<Response> {
+    const bytes = keptBytesOf(incoming);
+    this.#admit(incoming, bytes);
+    return this.#exchange(incoming, effectOf(incoming), bytes);
+  }
+
+  async #exchange(incoming: Incoming, effect: Effect, bytes: number): Promise<Response> {
+    this.#requestCount++;
+    this.#keptBytes += bytes;
+    try {
+      const body =
+        bytes === 0
+          ? undefined
+          : await bodyOf(incoming, this.#options.platform, effect !== "other");
+      const answer = await new Forwarding(this.#route, incoming, effect, body).run();
+      return responseOf(
+        answer.body instanceof ReadableStream ? this.#streamed(incoming, effect, answer) : answer,
+      );
+    } catch (thrown) {
+      return this.#problem(incoming, thrown);
+    } finally {
+      this.#requestCount--;
+      this.#keptBytes -= bytes;
+      if (effect !== "read") this.#hotKeys.written(incoming.named?.place);
+    }
+  }
+
+  /** Open streams hold up no request for a key. */
+  #admit({ named }: Incoming, bytes: number): void {
+    if (this.#requestCount >= REQUESTS_MAX)
+      throw overloaded(`${REQUESTS_MAX} requests wait for nodes`);
+    if (this.#keptBytes + bytes > KEPT_BYTES_MAX)
+      throw overloaded(`bodies take ${this.#keptBytes} bytes`);
+    if (!named && this.#streams.count >= STREAMS_MAX)
+      throw overloaded(`${STREAMS_MAX} streams are open`);
+  }
+
+  /** A node may still be writing while it streams its results. */
+  #streamed(incoming: Incoming, effect: Effect, answer: NodeAnswer): NodeAnswer {
+    const isEndless =
+      incoming.path.startsWith("/v1/watch/") ||
+      (!incoming.named && answer.headers.get("Content-Type") === "text/event-stream");
+    const onMove =
+      effect === "read" || isEndless
+        ? undefined
+        : (): void => this.#hotKeys.written(incoming.named?.place);
+    const source = answer.body as ReadableStream<Uint8Array>; // the caller has checked it
+    return { ...answer, body: this.#streams.pass(incoming, source, isEndless, onMove) };
+  }
+
+  #problem(incoming: Incoming, thrown: unknown): Response {
+    const { platform, logger } = this.#options;
+    // Nobody reads it.
+    if (incoming.signal.aborted) return new Response(null, { status: 499 });
+    const [id, code] = [platform.newIdempotencyKey(), restCodeOf(thrown)];
+    if (code === "internal")
+      logger.error("request_failed", { requestId: id, ...causeFields(thrown) });
+    this.#metrics.errors.of(code).value++;
+    return ownProblem(incoming, thrown, id);
+  }
+
+  #headers(): Record<string, string> {
+    return ownHeaders(this.#options.platform.newIdempotencyKey());
+  }
+}
+
+function overloaded(reason: string): HutchError {
+  return new HutchError(
+    "overloaded",
+    `Cannot take the request: the sidecar is at its limit, because ${reason}`,
+  );
+}

@@ -1,0 +1,236 @@
+/** What a sidecar repeats, and what it tells its caller when it does not. */
+import { describe, expect, test } from "bun:test";
+import { BATCH_TYPE } from "../../src/base/encoding/batch-groups.ts";
+import { BODY_BYTES_MAX } from "../../src/sidecar/limits.ts";
+import {
+  MockCluster,
+  NEVER,
+  problemIn,
+  soon,
+  startRouting,
+  startSidecar,
+  stopAfterEach,
+} from "./mocks.ts";
+
+stopAfterEach();
+
+type Call = readonly [
+  method: string,
+  target: string,
+  headers?: Record<string, string>,
+  body?: string,
+];
+
+const KEYED = { "Idempotency-Key": "mine" };
+const PATCH = { method: "PATCH", body: '{"increment":1}' };
+const batchIn = (bucket: string): string =>
+  JSON.stringify({
+    ops: [
+      { op: "put", bucket: "b" },
+      { op: "patch", bucket },
+    ],
+  });
+const initOf = ([method, , headers = {}, body = "{}"]: Call) => ({
+  method,
+  headers,
+  ...(method !== "GET" && { body }),
+});
+const named = (calls: readonly Call[]) =>
+  calls.map(
+    (call) =>
+      [`${call[0]} ${call[1]} ${Object.keys(call[2] ?? {})} ${call[3] ?? ""}`, call] as const,
+  );
+
+const REPEATED: readonly Call[] = [
+  ["GET", "/v1/kv/b/k"],
+  ["PUT", "/v1/kv/b/k"],
+  ["PUT", "/v1/kv/cache/k"],
+  ["PUT", "/v1/kv/b/k", { "If-None-Match": "*" }],
+  ["DELETE", "/v1/kv64/b/aw"],
+  ["PATCH", "/v1/kv/b/k"],
+  ["POST", "/v1/touch/b/k"],
+  ["POST", "/v1/kv/b", KEYED],
+  ["POST", "/v1/batch", {}, batchIn("b")],
+  ["PUT", "/unstorage/b/k"],
+];
+const NOT_REPEATED: readonly Call[] = [
+  ["GET", "/redis/b/incr/k"],
+  ["POST", "/redis/b"],
+  ["POST", "/v1/import/b"],
+  ["POST", "/v1/import/b", KEYED],
+  ["POST", "/v1/batch", { "Content-Type": BATCH_TYPE }],
+  ["POST", "/v1/batch", {}, batchIn("cache")],
+  ["POST", "/v1/kv/b"],
+  ["POST", "/v1/kv/cache", KEYED],
+  ["PATCH", "/v1/kv/cache/k"],
+  ["PATCH", "/v1/kv/cache/k", KEYED],
+  ["PUT", "/v1/kv/cache/k", { "If-None-Match": "*" }],
+  ["DELETE", "/v1/kv/cache/k?if-match=*"],
+  ["DELETE", "/unstorage/b/base/:"],
+  ["PUT", "/v1/buckets/b"],
+  ["DELETE", "/v1/buckets/b"],
+  ["POST", "/v1/deletions/b"],
+  ["POST", "/v1/cluster/layout/apply"],
+  ["DELETE", "/v1/admin/snapshots/s?node=n1"],
+];
+
+describe("after an unknown outcome", () => {
+  test.each(named(REPEATED))("%s is repeated, with the same key", async (_, call) => {
+    const cluster = new MockCluster(2);
+    const side = startSidecar(cluster.urls);
+    cluster.handler = (_, node) => (cluster.seen.length === 1 ? (node.kill(), NEVER) : undefined);
+    expect(await (await side.call(call[1], initOf(call))).text()).toBe("ok");
+    expect(new Set(cluster.seen.map(({ node }) => node)).size).toBe(2);
+    expect(new Set(cluster.seen.map(({ headers }) => headers["idempotency-key"])).size).toBe(1);
+  });
+
+  test.each(named(NOT_REPEATED))("%s is not repeated, not even by the runtime", async (_, call) => {
+    const cluster = new MockCluster(1);
+    const side = await startRouting(cluster);
+    // It leaves a kept connection.
+    await (await side.call("/v1/kv/b/warm")).text();
+    cluster.handler = (_, node) => (cluster.seen.length === 2 ? node.restart() : undefined);
+    const retry = call[2] === KEYED ? "safe-with-idempotency-key" : "no";
+    const response = await side.call(call[1], initOf(call));
+    expect(await problemIn(response)).toEqual([504, "write-indeterminate", retry, "sidecar"]);
+    expect(cluster.seen).toHaveLength(2);
+  });
+
+  test("an increment is not repeated if the caller may not ask for the kind of its bucket", async () => {
+    const cluster = new MockCluster(1);
+    const side = startSidecar(cluster.urls);
+    cluster.handler = (_, node) => node.unknownOutcome();
+    expect((await side.call("/v1/kv/secret/k", PATCH)).status).toBe(504);
+    expect(cluster.seen).toHaveLength(1);
+  });
+
+  test("a durable write vouches for its bucket, but not for ever", async () => {
+    const cluster = new MockCluster(1);
+    const side = startSidecar(cluster.urls);
+    cluster.handler = (_, node) =>
+      cluster.seen.length % 2 === 0
+        ? node.unknownOutcome()
+        : node.respond("", 200, { "X-Acks": "durable=2" });
+    for (const status of [200, 200])
+      expect((await side.call("/v1/kv/secret/k", PATCH)).status).toBe(status);
+    side.skip(10_000);
+    expect((await side.call("/v1/kv/secret/k", PATCH)).status).toBe(504);
+    expect(cluster.seen).toHaveLength(4);
+  });
+
+  test("a later refusal does not hide it", async () => {
+    const cluster = new MockCluster(1);
+    const side = startSidecar(cluster.urls);
+    cluster.handler = (_, node) =>
+      cluster.seen.length === 1
+        ? node.unknownOutcome()
+        : node.problem(412, "precondition-failed", "no");
+    expect(await problemIn(await side.call("/v1/kv/b/k", PATCH))).toEqual([
+      504,
+      "write-indeterminate",
+      "no",
+      "sidecar",
+    ]);
+  });
+
+  test("only a caller with its own key is advised to repeat", async () => {
+    const cluster = new MockCluster(1);
+    const side = startSidecar(cluster.urls);
+    cluster.handler = (_, node) => node.unknownOutcome();
+    const [own, given] = await Promise.all(
+      [{}, KEYED].map((headers) => side.call("/v1/kv/b/k", { ...PATCH, headers })),
+    );
+    expect(await problemIn(own!)).toEqual([504, "write-indeterminate", "no", "sidecar"]);
+    expect(await problemIn(given!)).toEqual([
+      504,
+      "write-indeterminate",
+      "safe-with-idempotency-key",
+      "n1",
+    ]);
+  });
+});
+
+test.each(named(NOT_REPEATED))(
+  "%s goes to another node while it has had no effect",
+  async (_, call) => {
+    const cluster = new MockCluster(3);
+    cluster.ringToken = "none";
+    cluster.nodes[0]!.kill();
+    cluster.handler = (_, node) =>
+      cluster.seen.length === 1 ? node.problem(503, "shutting-down", "safe") : undefined;
+    expect(await (await startSidecar(cluster.urls).call(call[1], initOf(call))).text()).toBe("ok");
+  },
+);
+
+test("a write gets a new key, unless it has one or the key would name it", async () => {
+  const cluster = new MockCluster(1);
+  const side = startSidecar(cluster.urls);
+  await side.call("/v1/kv/b/k", PATCH);
+  await side.call("/v1/kv/b/k", PATCH);
+  await side.call("/v1/kv/b/k", { ...PATCH, headers: KEYED });
+  await side.call("/v1/kv/b/k?idempotency%2Dkey=mine", PATCH);
+  await side.call("/v1/kv/b", { method: "POST", body: "v" });
+  await side.call("/v1/kv/b/k");
+  const [first, second, ...rest] = cluster.seen.map(({ headers }) => headers["idempotency-key"]);
+  expect(new Set([first, second, undefined]).size).toBe(3);
+  expect(rest).toEqual(["mine", undefined, undefined, undefined]);
+});
+
+test.each([
+  ["its own key", {}, ["first", "first", undefined]],
+  ["the caller's word", { ...KEYED, "X-Attempt": "first" }, ["first", "first", undefined]],
+  ["a key without that word", KEYED, [undefined, undefined, undefined]],
+])("X-Attempt with %s, until an attempt may have been applied", async (_, headers, wanted) => {
+  const cluster = new MockCluster(1);
+  cluster.handler = (_, node) =>
+    [node.problem(503, "overloaded", "safe"), node.unknownOutcome()][cluster.seen.length - 1];
+  expect((await startSidecar(cluster.urls).call("/v1/kv/b/k", { ...PATCH, headers })).status).toBe(
+    200,
+  );
+  expect(cluster.seen.map((seen) => seen.headers["x-attempt"])).toEqual(wanted);
+});
+
+test("a silent node gets a share of X-Timeout, and the call ends within it", async () => {
+  const cluster = new MockCluster(1);
+  cluster.handler = () => NEVER;
+  const startMs = performance.now();
+  const response = await startSidecar(cluster.urls).call("/v1/kv/b/k?timeout=200ms");
+  expect(await problemIn(response)).toEqual([504, "read-timeout", "safe", "sidecar"]);
+  expect(performance.now() - startMs).toBeLessThan(2000);
+  expect(cluster.seen[0]!.headers["x-timeout"]).toBe("90ms");
+});
+
+test.each([
+  ["a write", PATCH],
+  ["the read of a hot key", { headers: { "X-Max-Staleness": "1s" } }],
+])("no attempt of %s begins after the caller has left", async (_, init) => {
+  const cluster = new MockCluster(2);
+  const [side, caller] = [startSidecar(cluster.urls), new AbortController()];
+  cluster.handler = (_, node) =>
+    cluster.seen.length < 3 ? node.problem(503, "unavailable", "safe") : NEVER;
+  const called = side.call("/v1/kv/b/k", { ...init, signal: caller.signal }).catch(() => undefined);
+  await soon("three attempts", () => cluster.seen.length === 3);
+  caller.abort();
+  await called;
+  await soon("the node sees it", () => cluster.seen[2]!.request.signal.aborted);
+  await Bun.sleep(300);
+  expect([cluster.seen.length, await side.metric("waiting_requests")]).toEqual([3, 0]);
+});
+
+test("a long body goes to another node only while the sidecar has all that was sent", async () => {
+  const cluster = new MockCluster(2);
+  cluster.nodes[0]!.kill();
+  cluster.ringToken = "none";
+  const side = startSidecar(cluster.urls);
+  const body = crypto.getRandomValues(new Uint8Array(3 * BODY_BYTES_MAX));
+  cluster.handler = async ({ request }, node) => node.respond(`${Bun.hash(await request.bytes())}`);
+  for (let count = 0; count < 2; count++)
+    expect(await (await side.call("/v1/kv/b/k", { method: "PUT", body })).text()).toBe(
+      `${Bun.hash(body)}`,
+    );
+  cluster.handler = async ({ request }, node) => (await request.bytes(), node.unknownOutcome());
+  expect((await side.call("/v1/kv/b/k", { method: "PUT", body })).status).toBe(504);
+  expect(cluster.seen.map(({ headers }) => Number(headers["content-length"]))).toEqual(
+    Array(3).fill(body.length),
+  );
+});
