@@ -1,8 +1,8 @@
 /**
  * The calls of an application that succeed while five nodes go through one fault after another: bun bench/availability.ts
  *
- *   --only hutch,etcd    the stores, one after the other
- *   --side-by-side       both stores at once, through the same faults
+ *   --only hutch,etcd    the stores, one after the other; `sidecar` is hutch by plain HTTP through `hutch sidecar`
+ *   --side-by-side       the stores at once, through the same faults
  *   --minutes 11.5       of all faults together; each time is scaled to it
  *   --rate 350           calls a second to each store
  *   --faults kill,join   only these
@@ -13,7 +13,7 @@
  * and `nftables`. A fault that the bench cannot cause is reported as skipped, with the reason.
  *
  * Like the nemesis, it measures from inside the router's namespace, beside a janitor. It exits with 1 if an
- * acknowledged write is lost or cannot be read, or if a cluster does not recover.
+ * acknowledged write is lost or cannot be read, if an increment counts twice, or if a cluster does not recover.
  */
 import { mkdirSync, mkdtempSync } from "node:fs";
 import { join } from "node:path";
@@ -39,7 +39,7 @@ const { values: options } = parseArgs({
     out: { type: "string", default: join(".hutch", "availability") },
   },
 });
-const wanted = selected("only", options.only, ["hutch", "etcd"]);
+const wanted = selected("only", options.only, ["hutch", "sidecar", "etcd"]);
 const stores = wanted.filter((name) => name !== "etcd" || HAS_ETCD);
 if (stores.length < wanted.length) console.log("etcd is skipped: it is not installed");
 if (stores.length === 0) refuse("Cannot measure: no store is left");

@@ -1,9 +1,11 @@
 /**
- * hutch beside an application: bun bench/sidecar.ts [--rounds 5 --seconds 5] [--only hot,calls,clients,bursts,hung,restart,logouts] [--other CHECKOUT]
+ * hutch beside an application: bun bench/sidecar.ts [--rounds 5 --seconds 5] [--other CHECKOUT]
+ * [--only hot,calls,clients,bursts,hung,restart,logouts,proxy]
  *
  * Hot keys with a staleness bound, the CPU time of a call, and bursts, each beside its peer in the same rounds.
  * `clients` compares this client with that of `--client VERSION`. `restart` and `logouts` fail if a session does.
  * `hung` stops one of three nodes for `--hang SECONDS`, and counts the calls that fail.
+ * `proxy` puts `hutch sidecar` beside nginx, in two minutes with `--seconds 3`; `sidecar/proxy.ts` has the method.
  * `--scale 0.01` shrinks the bursts for a quick trial, and
  * `--protocols https` leaves out those over HTTP.
  * `--other` adds reads without a bound, beside the nodes of another checkout.
@@ -13,6 +15,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { HutchClient } from "../src/client/index.ts";
 import type { ExplainAnswer } from "../src/administration/reports.ts";
+import { compareWithNginx } from "./sidecar/proxy.ts";
 import { logoutsBesideTouches, restartUnderShop } from "./sidecar/sessions.ts";
 import { compareClients } from "./sidecar/two-clients.ts";
 import { RUNTIMES, bundle, printedBy, start } from "./support/applications.ts";
@@ -29,7 +32,7 @@ import {
   rangeText,
 } from "./support/figures.ts";
 import { wrk } from "./support/load.ts";
-import { type RatePair, type RatioRow, medianRow, printRatios } from "./support/ratios.ts";
+import { type RatioRow, medianRow, pairedRounds, printRatios } from "./support/ratios.ts";
 import { freePort } from "../test/harness/free-port.ts";
 import { startBareHono, startHutch } from "./support/servers.ts";
 import type { SteadyCall } from "./support/steady-calls.ts";
@@ -39,7 +42,7 @@ import { compareVersions } from "./support/two-versions.ts";
 const { values: options } = parseArgs({
   options: {
     ...ROUND_OPTIONS,
-    only: { type: "string", default: "hot,calls,clients,bursts,hung,restart,logouts" },
+    only: { type: "string", default: "hot,calls,clients,bursts,hung,restart,logouts,proxy" },
     client: { type: "string", default: "63d81f5" },
     other: { type: "string" },
     hang: { type: "string", default: "120" },
@@ -61,20 +64,6 @@ const directory = temporaryDirectory("sidecar");
 
 const urlsOf = ({ targets }: Cluster): string[] =>
   targets.map(({ hostname, port }) => `http://${hostname}:${port}`);
-
-/** Both take turns, after one run each to warm up. */
-async function paired(
-  own: () => Promise<number>,
-  peer: () => Promise<number>,
-): Promise<RatePair[]> {
-  const pairs: RatePair[] = [];
-  for (let round = 0; round <= ROUNDS; round++) {
-    const rates = new Map<unknown, number>();
-    for (const measure of orderIn(round, [own, peer])) rates.set(measure, await measure());
-    pairs.push([rates.get(own)!, rates.get(peer)!]);
-  }
-  return pairs.slice(1);
-}
 
 async function hotInProcess(urls: readonly string[]): Promise<RatioRow> {
   const flags = new HutchClient({ urls }).bucket<typeof FLAGS>("bench", {
@@ -102,7 +91,7 @@ async function hotInProcess(urls: readonly string[]): Promise<RatioRow> {
   });
   return medianRow(
     "a hot key through the client",
-    await paired(own, peer),
+    await pairedRounds(ROUNDS, own, peer),
     "bun:sqlite and JSON.parse",
     1,
   );
@@ -149,7 +138,7 @@ async function hotKeys(): Promise<void> {
     perPeriod.push((reads * BOUND_MS) / (performance.now() - startMs));
     return rate;
   };
-  const overHttp = await paired(throughNode, () => rateAt(bare.url));
+  const overHttp = await pairedRounds(ROUNDS, throughNode, () => rateAt(bare.url));
   await bare.stop();
   printRatios(`reads a second with a bound of ${BOUND_MS} ms`, [
     await hotInProcess(urls),
@@ -333,6 +322,7 @@ const PARTS: Readonly<Record<string, () => Promise<unknown>>> = {
   clients: () => compareClients({ version: options.client, rounds: ROUNDS, scale, directory }),
   bursts,
   hung,
+  proxy: () => compareWithNginx(ROUNDS, SECONDS),
   restart: async () => (failedCount += await restartUnderShop()),
   logouts: async () => (failedCount += await logoutsBesideTouches(Math.ceil(1000 * scale))),
 };

@@ -10,7 +10,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../src/base/errors.ts";
 import { HutchClient, HutchError, text } from "../../src/client/index.ts";
 import { Ledger, SLOW_MS, type Store, type Verdict, WrongRead } from "./ledger.ts";
-import { otherCallsOf } from "./other-calls.ts";
+import { type Counters, checkCounters, clientNumbers, otherCallsOf } from "./other-calls.ts";
+import { Refusal, plainNumbers, plainStore } from "./plain-http.ts";
 
 export interface Phase {
   calls: number;
@@ -26,6 +27,7 @@ export interface Outcome extends Verdict {
   readonly phases: Readonly<Record<string, Phase>>;
   /** The calls of `other-calls.ts` after the warm-up, by their kind. */
   readonly others: Readonly<Record<string, Phase>>;
+  readonly counters: Counters | undefined;
 }
 
 const FIRST_KEYS = 200;
@@ -68,13 +70,18 @@ function etcdStore(): Store {
 const newPhase = (): Phase => ({ calls: 0, failed: 0, slow: 0, longestMs: 0, errors: {} });
 
 function codeOf(thrown: unknown): string {
-  if (thrown instanceof HutchError || thrown instanceof WrongRead) return thrown.code;
+  if (thrown instanceof HutchError || thrown instanceof WrongRead || thrown instanceof Refusal)
+    return thrown.code;
   return thrown instanceof Error ? thrown.constructor.name : String(thrown);
 }
 
-const client = storeName === "hutch" ? new HutchClient({ urls: urls.split(",") }) : undefined;
-const ledger = new Ledger(client ? hutchStore(client) : etcdStore());
-const otherCalls = Object.entries(client ? await otherCallsOf(client) : {});
+// Beside a sidecar, the client only sets up the buckets and checks the counters.
+const client = storeName === "etcd" ? undefined : new HutchClient({ urls: urls.split(",") });
+const isPlain = storeName === "sidecar";
+const ledger = new Ledger(isPlain ? plainStore(urls) : client ? hutchStore(client) : etcdStore());
+const otherCalls = Object.entries(
+  client ? await otherCallsOf(client, isPlain ? plainNumbers(urls) : clientNumbers(client)) : {},
+);
 const others: Record<string, Phase> = {};
 const inFlight = new Set<Promise<unknown>>();
 let current = newPhase();
@@ -126,5 +133,6 @@ for (let index = 0; !isOver;) {
   }
 }
 await Promise.all(inFlight);
-const outcome: Outcome = { phases, others, ...(await ledger.check()) };
+const counters = client && (await checkCounters(client));
+const outcome: Outcome = { phases, others, counters, ...(await ledger.check()) };
 process.stdout.write(`${JSON.stringify(outcome)}\n`, () => process.exit(0));

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { messageOf } from "../../src/base/errors.ts";
 import { CHECKOUT } from "../support/clusters.ts";
 import { type Machine, NODE_COUNT, NotRunning } from "./machine.ts";
+import { type SidecarProcess, startSidecar } from "../../test/harness/sidecar-process.ts";
 import { until } from "../../test/harness/until.ts";
 
 const WAIT_MS_MAX = 90_000;
@@ -33,6 +34,10 @@ export abstract class Operator {
     for (const member of this.members) this.start(member);
     await this.untilHealthy();
     return this.members.map(({ url }) => url);
+  }
+
+  async stop(): Promise<void> {
+    for (const machine of this.machines) machine.signal("SIGKILL");
   }
 
   async untilHealthy(): Promise<void> {
@@ -99,6 +104,21 @@ export class HutchOperator extends Operator {
 
   protected remove({ name }: Machine): Promise<unknown> {
     return this.members[0]!.json(`/v1/cluster/nodes/${name}/leave`, {});
+  }
+}
+
+/** The application gets only the address of a sidecar, which runs on its machine and meets no fault itself. */
+export class SidecarOperator extends HutchOperator {
+  #sidecar: SidecarProcess | undefined;
+
+  override async found(): Promise<string[]> {
+    this.#sidecar = await startSidecar(await super.found());
+    return [this.#sidecar.url];
+  }
+
+  override async stop(): Promise<void> {
+    await this.#sidecar?.[Symbol.asyncDispose]();
+    await super.stop();
   }
 }
 

@@ -28,21 +28,30 @@ export function printReport(results: readonly Result[], skips: readonly string[]
     "all faults (goals: of at least 200,000 calls, 99.99 % succeed, and 99.9 % within a second)",
     results.map(totalRow),
   );
-  const others = results.flatMap((result) => Object.entries(result.others));
+  const others = results.flatMap(({ store, others }) =>
+    Object.entries(others).map(([call, phase]) => ({ store, call, phase })),
+  );
   if (others.length > 0)
     printTable(
       "other calls of hutch, in all faults",
-      others.map(([call, phase]) => ({ call, ...countsOf([phase]), errors: errorsOf(phase) })),
+      others.map(({ store, call, phase }) => ({
+        store,
+        call,
+        ...countsOf([phase]),
+        errors: errorsOf(phase),
+      })),
     );
-  for (const [, phase] of others) printFirstErrors("hutch", phase);
+  for (const { store, phase } of others) printFirstErrors(store, phase);
   for (const skip of skips) console.log(skip);
   printTable(
-    "writes (goal: none is lost)",
-    results.map(({ store, acknowledgedCount, lostKeys, unreadableCount }) => ({
+    "writes (goal: none is lost, and no increment counts twice)",
+    results.map(({ store, acknowledgedCount, lostKeys, unreadableCount, counters }) => ({
       store,
       acknowledged: acknowledgedCount,
       lost: lostKeys.length,
       unreadable: unreadableCount,
+      counters: counters?.counterCount ?? "",
+      "counted twice": counters?.countedTwiceCount ?? "",
     })),
   );
   for (const { store, lostKeys } of results)

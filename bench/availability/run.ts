@@ -8,10 +8,10 @@ import { directoryOf } from "../../test/harness/nemesis/scratch.ts";
 import { CHECKOUT } from "../support/clusters.ts";
 import { FAULTS, type Fault, HOLD_SECONDS } from "./faults.ts";
 import { type Site, makeMachines } from "./machine.ts";
-import { EtcdOperator, HutchOperator, type Operator } from "./operators.ts";
+import { EtcdOperator, HutchOperator, type Operator, SidecarOperator } from "./operators.ts";
 import { type Course, type Result, printReport } from "./report.ts";
 
-const OPERATORS = { hutch: HutchOperator, etcd: EtcdOperator } as const;
+const OPERATORS = { hutch: HutchOperator, sidecar: SidecarOperator, etcd: EtcdOperator } as const;
 const WARMUP_SECONDS = 15;
 
 export interface Plan extends Site {
@@ -105,8 +105,10 @@ async function finish(side: Side): Promise<Result> {
   const { store, operator, input, courses } = side;
   input.end();
   const result: Result = { store, courses, ...JSON.parse(await nextLine(side)) };
-  for (const machine of operator.machines) machine.signal("SIGKILL");
-  if (result.lostKeys.length + result.unreadableCount > 0) process.exitCode = 1;
+  await operator.stop();
+  const { lostKeys, unreadableCount, counters } = result;
+  if (lostKeys.length + unreadableCount + (counters?.countedTwiceCount ?? 0) > 0)
+    process.exitCode = 1;
   return result;
 }
 

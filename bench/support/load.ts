@@ -115,7 +115,11 @@ export async function redisBenchmark(
 }
 
 /** Puts every key once, so that reads hit. */
-export async function fill(server: Server, keyCount: number, valueBytes: number): Promise<void> {
+export async function fill(
+  server: Pick<Server, "url">,
+  keyCount: number,
+  valueBytes: number,
+): Promise<void> {
   const body = "x".repeat(valueBytes);
   const lanes = Array.from({ length: 64 }, async (_, lane) => {
     for (let i = lane; i < keyCount; i += 64) {

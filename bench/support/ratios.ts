@@ -1,5 +1,6 @@
 /** The one way that benches print: rates, and the ratio to the peer measured in the same run. */
 import { asRatio, median, perSecond, printTable, rangeText } from "./figures.ts";
+import { orderIn } from "./timed-rounds.ts";
 
 /** Both rates of one round, in operations a second. */
 export type RatePair = readonly [own: number, peerRate: number];
@@ -10,6 +11,21 @@ export interface RatioRow {
   readonly peer: string;
   /** The ratio to reach, where there is one. */
   readonly goal?: number | undefined;
+}
+
+/** Both take turns, after one run each to warm up. */
+export async function pairedRounds(
+  rounds: number,
+  own: () => Promise<number>,
+  peer: () => Promise<number>,
+): Promise<RatePair[]> {
+  const pairs: RatePair[] = [];
+  for (let round = 0; round <= rounds; round++) {
+    const rates = new Map<unknown, number>();
+    for (const measure of orderIn(round, [own, peer])) rates.set(measure, await measure());
+    pairs.push([rates.get(own)!, rates.get(peer)!]);
+  }
+  return pairs.slice(1);
 }
 
 export function medianRow(

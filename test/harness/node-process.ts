@@ -81,8 +81,8 @@ export function startCommand(
     exited: child.exited,
     /** What it has printed once `text` is among it; all of it where it ends before. */
     until: (text: string): Promise<string> => printed.until(text),
-    /** The same of standard error. */
-    untilNoted: (text: string): Promise<string> => noted.until(text),
+    /** The same of standard error. Without `text`, it waits for the end. */
+    untilNoted: (text?: string): Promise<string> => noted.until(text),
     signal: (signal: NodeJS.Signals): void => child.kill(signal),
     async end(signal: NodeJS.Signals): Promise<number> {
       child.kill(signal);
