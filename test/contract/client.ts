@@ -9,6 +9,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NodeProcess } from "../harness/node-process.ts";
+import { Target } from "./target.ts";
 
 export interface Call {
   readonly headers?: Readonly<Record<string, string>>;
@@ -64,19 +65,22 @@ function holdToConventions(answer: Answer, method: string): void {
 
 /** One node for a whole file. */
 export function contractNode(args: readonly string[] = []): ContractNode {
+  const target = new Target();
   let node: NodeProcess;
   let directory: string;
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), "hutch-contract-"));
-    node = await NodeProcess.start(join(directory, "n1"), { args });
+    node = await NodeProcess.start(join(directory, "n1"), target.nodeOptions(args));
+    await target.open(node.url);
   });
   afterAll(async () => {
+    await target.close();
     await node.end("SIGKILL");
     rmSync(directory, { recursive: true, force: true });
   });
 
   const call: ContractNode["call"] = async (method, path, { headers = {}, body } = {}) => {
-    const response = await fetch(node.url + path, {
+    const response = await target.fetch(path, {
       method,
       headers,
       decompress: false,
@@ -99,7 +103,7 @@ export function contractNode(args: readonly string[] = []): ContractNode {
   };
 
   return {
-    url: () => node.url,
+    url: () => target.url,
     call,
     json: (method, path, body, headers = {}) =>
       call(method, path, {
@@ -107,7 +111,7 @@ export function contractNode(args: readonly string[] = []): ContractNode {
         body: JSON.stringify(body),
       }),
     raw: (bytes, responseCount, quietMs = 400) =>
-      sendRaw(new URL(node.url), bytes, responseCount, quietMs),
+      sendRaw(new URL(target.url), target.withToken(bytes), responseCount, quietMs),
   };
 }
 

@@ -2,22 +2,28 @@
 
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { freePort } from "../harness/free-port.ts";
 import { NodeProcess, withDirectory } from "../harness/node-process.ts";
+import { Target } from "./target.ts";
+
+const target = new Target();
 
 test("after kill -9 and a restart values, contexts, sessions, properties and idempotency keys hold", async () => {
   await withDirectory(async (directory) => {
     const dataDir = join(directory, "n1");
-    let node = await NodeProcess.start(dataDir);
+    const options = { ...target.nodeOptions(), port: freePort() };
+    let node = await NodeProcess.start(dataDir, options);
     const send = (method: string, path: string, headers: Record<string, string>, body?: string) =>
-      fetch(node.url + path, { method, headers, ...(body === undefined ? {} : { body }) });
+      target.fetch(path, { method, headers, ...(body === undefined ? {} : { body }) });
     try {
+      await target.open(node.url);
       const properties = { "Content-Type": "application/json" };
       await send("PUT", "/v1/buckets/kept", properties, '{"siblingsMax":7}');
       const first = await send("PUT", "/v1/kv/kept/k", { "Idempotency-Key": "once" }, "1");
       const second = await send("PUT", "/v1/kv/kept/k?session=new", {}, "2");
       const made = await send("POST", "/v1/kv/kept", { "Idempotency-Key": "made" }, "m");
       await node.end("SIGKILL");
-      node = await NodeProcess.start(dataDir);
+      node = await NodeProcess.start(dataDir, options);
 
       const retried = await send("PUT", "/v1/kv/kept/k", { "Idempotency-Key": "once" }, "1");
       expect([retried.status, retried.headers.get("ETag")]).toEqual([
@@ -44,6 +50,7 @@ test("after kill -9 and a restart values, contexts, sessions, properties and ide
       };
       expect(bucket.siblingsMax).toBe(7);
     } finally {
+      await target.close();
       await node.end("SIGKILL");
     }
   });

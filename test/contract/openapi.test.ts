@@ -10,6 +10,7 @@ import { ClusterProcess } from "../harness/node-process.ts";
 import { fixture } from "../http/fixture.ts";
 import { OpenApiChecker } from "../support/models/openapi-checker.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
+import { Target } from "./target.ts";
 
 const SIBLINGS = { accept: "application/vnd.hutch.siblings+json" };
 const LINES = { accept: "application/x-ndjson" };
@@ -18,12 +19,15 @@ const document: any = openApiDocument(ROUTES);
 const operations = Object.values<any>(document.paths).flatMap((item) => Object.entries<any>(item));
 const checker = new OpenApiChecker(document);
 const directory = mkdtempSync(join(tmpdir(), "hutch-openapi-"));
+const server = new Target();
 let cluster: ClusterProcess;
 
 beforeAll(async () => {
-  cluster = await ClusterProcess.start(3, directory, { args: ["--partitions", "16"] });
+  cluster = await ClusterProcess.start(3, directory, server.nodeOptions(["--partitions", "16"]));
+  await server.open(cluster.url(0));
 });
 afterAll(async () => {
+  await server.close();
   await cluster.stop();
   rmSync(directory, { recursive: true, force: true });
 });
@@ -39,7 +43,7 @@ async function call(
   const isJson = typeof body === "object" && !(body instanceof Uint8Array);
   const headers = { ...(isJson && { "content-type": "application/json" }), ...given };
   const sent = isJson ? JSON.stringify(body) : (body as string | undefined);
-  const response = await fetch(cluster.url(0) + target, {
+  const response = await server.fetch(target, {
     method,
     headers,
     body: sent,
@@ -60,7 +64,7 @@ const get = (target: string, headers = {}, status = 200) =>
 
 /** Checks an endless response up to the line that contains `last`. */
 async function listen(target: string, last: string, headers = {}): Promise<void> {
-  const response = await fetch(cluster.url(0) + target, { headers });
+  const response = await server.fetch(target, { headers });
   let text = "";
   for await (const chunk of response.body!.pipeThrough(new TextDecoderStream())) {
     text += chunk;
@@ -169,10 +173,13 @@ test("the responses about many keys", async () => {
 test("the responses about deletions by prefix", async () => {
   await call(204, "PUT /v1/kv/d/old/1", "x");
   expect((await call(200, "POST /v1/deletions/d?prefix=old/&dry-run=1")).json.count).toBe(1);
-  const { id } = (await call(202, "POST /v1/deletions/d?prefix=old/")).json;
+  const { json, headers } = await call(202, "POST /v1/deletions/d?prefix=old/");
+  const { id } = json;
   await get(`/v1/deletions/d/${id}`);
   await call(200, `DELETE /v1/deletions/d/${id}`);
-  expect((await get("/v1/deletions/d")).json.deletions).toHaveLength(1);
+  // Each node lists only its own.
+  const ofNode = { "x-node": headers.get("x-node") };
+  expect((await get("/v1/deletions/d", ofNode)).json.deletions).toHaveLength(1);
 });
 
 test("the responses for Redis and unstorage clients", async () => {
@@ -249,8 +256,20 @@ test("the client of docs/python.md is generated, type-checks under strict, and r
     expect([await child.exited, out + error]).toEqual([0, out + error]);
     return out;
   };
+  // The page's programs have no token, so this server adds the target's.
+  await using relay = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      const { pathname, search } = new URL(request.url);
+      const { host: _, ...headers } = request.headers.toJSON();
+      const body = request.body && (await request.bytes());
+      return server.fetch(pathname + search, { method: request.method, headers, body });
+    },
+  });
+  const url = server.isSidecar ? relay.url.origin : server.url;
   const here = (lines: readonly string[]) =>
-    lines.join("\n").replaceAll("http://127.0.0.1:7001", cluster.url(0));
+    lines.join("\n").replaceAll("http://127.0.0.1:7001", url);
   const [command, program] = blocksOf(pageText("docs/python.md"))
     .filter(({ language }) => language !== "python")
     .map(({ lines }) => here(lines));

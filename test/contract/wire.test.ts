@@ -220,6 +220,6 @@ describe("raw HTTP", () => {
       const { isClosed } = await raw(bytes, 0, 300);
       expect(isClosed).toBe(true);
     }
-    expect((await call("GET", "/healthz")).status).toBe(200);
+    expect((await call("GET", "/v1/cluster")).status).toBe(200);
   });
 });
