@@ -6,10 +6,13 @@ import { join } from "node:path";
 import { YAML } from "bun";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { freePort } from "../harness/free-port.ts";
-import { NodeProcess } from "../harness/node-process.ts";
+import { NodeProcess, hutch, startCommand } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
+import { hutchInShell } from "../harness/program.ts";
+import { typeErrors } from "../support/manifest-types.ts";
+import { makeCredentials } from "../support/node-credentials.ts";
 
 const blocks = blocksOf(pageText("docs/beside-my-app.md"));
 const textsIn = (language) =>
@@ -36,6 +39,12 @@ async function run(command, more) {
   return printed;
 }
 
+const isOk = (target) =>
+  fetch(target).then(
+    ({ ok }) => ok,
+    () => false,
+  );
+
 beforeAll(() => {
   const modules = join(directory, "node_modules");
   mkdirSync(join(modules, ".bin"), { recursive: true });
@@ -52,12 +61,7 @@ testUnless(lacking("npm"))("a node, its address in .env, the program", async () 
   const peer = `127.0.0.1:${freePort()}`;
   const node = start("npm run hutch", { HUTCH_LISTEN: new URL(url).host, HUTCH_PEER: peer });
   try {
-    const isReady = () =>
-      fetch(`${url}/readyz`).then(
-        ({ ok }) => ok,
-        () => false,
-      );
-    await until("the node is ready", isReady, Boolean);
+    await until("the node is ready", () => isOk(`${url}/readyz`));
     expect(await run(env, { HUTCH_URL: url })).toBe("");
     await run("npm start");
     expect(await (await fetch(`${url}/v1/kv/drafts/1`)).json()).toBe("hello");
@@ -75,15 +79,15 @@ test("a test with a node of its own", async () => {
 
 test("in Compose the node answers to the name by which the application asks", async () => {
   const { services, volumes } = YAML.parse(textsIn("yaml")[0]);
-  const { app, hutch } = services;
-  const { config, warnings } = loadConfig({ environment: hutch.environment, flags: {} });
+  const { app, hutch: own } = services;
+  const { config, warnings } = loadConfig({ environment: own.environment, flags: {} });
   expect(warnings).toEqual([]);
   const asked = new URL(app.environment.HUTCH_URL);
   expect(services).toHaveProperty(asked.hostname);
   expect(`${config.listen.port}`).toBe(asked.port);
-  expect(hutch.volumes).toEqual([`${Object.keys(volumes)[0]}:/var/lib/hutch`]);
+  expect(own.volumes).toEqual([`${Object.keys(volumes)[0]}:/var/lib/hutch`]);
 
-  const names = ["--host-names", hutch.environment.HUTCH_HOST_NAMES];
+  const names = ["--host-names", own.environment.HUTCH_HOST_NAMES];
   for (const [args, status] of [
     [names, 404],
     [[], 421],
@@ -93,4 +97,75 @@ test("in Compose the node answers to the name by which the application asks", as
     await node.end("SIGKILL");
     expect(answer.status).toBe(status);
   }
+});
+
+testUnless(lacking("curl"))("a sidecar, and a plain call to it", async () => {
+  const [, , sidecar, call] = textsIn("sh");
+  const node = await NodeProcess.start(join(directory, "behind-a-sidecar"));
+  const address = `127.0.0.1:${freePort()}`;
+  const command = sidecar
+    .replace("hutch", hutchInShell())
+    .replace("10.0.0.1:7001", `127.0.0.1:${freePort()}`)
+    .replace("http://10.0.0.2:7001", node.url);
+  const child = start(`${command} --listen ${address}`);
+  try {
+    await until("it is ready", () => isOk(`http://${address}/readyz`));
+    expect(await run(`${call.replace("localhost:7001", address)} -sS --noproxy "*"`)).toBe("1");
+  } finally {
+    child.kill("SIGKILL");
+    await node.end("SIGKILL");
+  }
+});
+
+/** Runs a container's arguments and health check before a node that needs a token, and calls as its application. */
+async function expectServing({ args, variables, check, appUrl }) {
+  expect(appUrl).toBe("http://localhost:7001");
+  const home = mkdtempSync(join(directory, "sidecar-"));
+  const { args: secured, caPath, callerToken, sidecarToken } = await makeCredentials(home);
+  const tls = args.at(-1).includes("https:");
+  const nodeArgs = tls ? secured : secured.slice(secured.indexOf("--auth-tokens"));
+  const node = await NodeProcess.start(join(home, "n1"), { args: nodeArgs, tls });
+  const values = { HUTCH_CA: caPath, HUTCH_TOKEN: sidecarToken };
+  const address = `127.0.0.1:${freePort()}`;
+  const environment = {
+    ...Object.fromEntries(variables.map((name) => [name, values[name]])),
+    HUTCH_LISTEN: address,
+  };
+  const here = args.map((word) => word.replace(/^--url=.*/, `--url=${node.url}`));
+  const sidecar = startCommand(here, { environment });
+  try {
+    await until("it is ready", () => isOk(`http://${address}/readyz`));
+    expect(await hutch(check, { environment })).toMatchObject({ exitCode: 0, stderr: "" });
+    const put = (headers) => fetch(`http://${address}/v1/kv/a/b`, { method: "PUT", headers });
+    expect((await put({})).status).toBe(401);
+    expect((await put({ Authorization: `Bearer ${callerToken}` })).status).toBe(204);
+  } finally {
+    await Promise.all([sidecar.end("SIGKILL"), node.end("SIGKILL")]);
+  }
+}
+
+test("the sidecar of Compose passes the image's health check, and serves the application", async () => {
+  const { app, hutch: own } = YAML.parse(textsIn("yaml")[1]).services;
+  expect(app.network_mode).toBe("service:hutch");
+  expect(own.volumes[0].split(":")[1]).toBe(own.environment.HUTCH_CA);
+  const [, check] = /^HEALTHCHECK .* CMD (.*)$/m.exec(pageText("ops/docker/Dockerfile"));
+  await expectServing({
+    args: own.command,
+    variables: Object.keys(own.environment),
+    check: JSON.parse(check).slice(1),
+    appUrl: app.environment.HUTCH_URL,
+  });
+});
+
+test("the pod has the fields of the API, and its sidecar passes its probe and serves", async () => {
+  const pod = YAML.parse(textsIn("yaml")[2]);
+  expect(typeErrors([pod])).toBe("");
+  const [{ args, env, startupProbe }] = pod.spec.initContainers;
+  expect(pageText("docs/install.md")).toContain(`\`${args[1].replace("--url=", "")}\``);
+  await expectServing({
+    args,
+    variables: env.map(({ name }) => name),
+    check: startupProbe.exec.command.slice(1),
+    appUrl: pod.spec.containers[0].env[0].value,
+  });
 });

@@ -183,12 +183,12 @@ async function addInPython(url, bucket, key, item) {
   const definitions = blocksOf(pageText("docs/python.md"))
     .filter(
       ({ language, lines }) =>
-        language === "python" && lines.some((line) => line.startsWith("def ")),
+        language === "python" && lines.some((line) => /^(def|import) /.test(line)),
     )
     .flatMap(({ lines }) => lines.filter((line) => !/^\w+\(/.test(line)));
   const program = [
     ...definitions,
-    `NODES = ["${url}"]`,
+    `HUTCH = "${url}"`,
     `add_to_cart("${bucket}", "${key}", "${item}")`,
   ];
   const child = Bun.spawn([required("python3-requests"), "-c", program.join("\n")], {

@@ -7,37 +7,19 @@ import {
   readdirSync,
   rmSync,
   statSync,
-  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { YAML } from "bun";
 import { buildProgram } from "../../src/cli/program.ts";
+import { type Manifest, typeErrors } from "../support/manifest-types.ts";
 import { settingValues } from "../support/serve-arguments.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 import { required } from "../harness/prerequisites.ts";
 
 const repository = join(import.meta.dir, "..", "..");
 const folder = join(repository, "ops", "kubernetes");
-
-interface Manifest {
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly metadata: { readonly name: string };
-  // What is looked into is checked by the types of the API first.
-  readonly spec?: any;
-  readonly [field: string]: unknown;
-}
-
-/** Where `kubernetes-types` has the type of a kind. */
-const MODULES: Readonly<Record<string, string>> = {
-  v1: "core/v1",
-  "apps/v1": "apps/v1",
-  "batch/v1": "batch/v1",
-  "policy/v1": "policy/v1",
-  "rbac.authorization.k8s.io/v1": "rbac/v1",
-};
 
 const manifests = readdirSync(folder)
   .filter((file) => file.endsWith(".yaml") && file !== "kustomization.yaml")
@@ -57,32 +39,6 @@ beforeAll(() => {
   pod = one("StatefulSet").spec.template.spec;
   container = pod.containers[0];
 });
-
-/** Compiles each manifest as a literal of its type, so that a field that does not exist is an error, too. */
-function typeErrors(list: readonly Manifest[]): string {
-  const directory = mkdtempSync(join(tmpdir(), "hutch-manifests-"));
-  try {
-    symlinkSync(join(repository, "node_modules"), join(directory, "node_modules"));
-    const lines = list.map(
-      (manifest, index) =>
-        `export const m${index}: import("kubernetes-types/${MODULES[manifest.apiVersion]}").${manifest.kind} = ${JSON.stringify(manifest)};`,
-    );
-    writeFileSync(join(directory, "manifests.ts"), lines.join("\n"));
-    const compilerOptions = { strict: true, noEmit: true, module: "preserve", types: [] };
-    writeFileSync(
-      join(directory, "tsconfig.json"),
-      JSON.stringify({ compilerOptions, files: ["manifests.ts"] }),
-    );
-    const check = [process.execPath, "check", "-p", join(directory, "tsconfig.json")];
-    const { stdout, stderr, exitCode } = Bun.spawnSync(check, {
-      env: { ...process.env, BUN_BE_BUN: "1" },
-      cwd: directory,
-    });
-    return exitCode === 0 ? "" : stdout.toString() + stderr.toString();
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
-}
 
 describe("the manifests of what scales it", () => {
   const scaling = YAML.parse(
