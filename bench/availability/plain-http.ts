@@ -2,6 +2,12 @@
 import { type Store, WrongRead } from "./ledger.ts";
 import type { Numbers } from "./other-calls.ts";
 
+const INCREMENT: RequestInit = {
+  method: "PATCH",
+  headers: { "Content-Type": "application/json" },
+  body: '{"increment":1}',
+};
+
 /** A response with a status that the call does not expect. */
 export class Refusal extends Error {
   readonly code: string;
@@ -38,7 +44,7 @@ export function plainNumbers(url: string): Numbers {
   return {
     get: (bucket, key) => call(bucket, key),
     put: (bucket, key, value) => call(bucket, key, { method: "PUT", body: `${value}` }),
-    increment: (bucket, key) => call(bucket, key, { method: "PATCH", body: '{"increment":1}' }),
+    increment: (bucket, key) => call(bucket, key, INCREMENT),
     async update(bucket, key) {
       const value = ((await call(bucket, key)) ?? 0) + 1;
       const headers = { "If-None-Match": "*" };
