@@ -47,9 +47,6 @@ function retryOf(code) {
 
 class HutchError extends Error {
   name = "HutchError";
-  code;
-  retry;
-  data;
   constructor(code, message, options = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
@@ -735,14 +732,12 @@ function escaped(value) {
     return encodeURIComponent(wellFormed(String(value)));
   return Array.from(value, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("");
 }
-function requestInit({ method, headers, body, passedHeaders, isAlone }, more) {
+function requestInit({ method, headers, body, onInit }, more) {
   const given = {};
   addHeaders(given, more);
   addHeaders(given, headers);
-  Object.assign(given, passedHeaders);
   const request = { method, headers: given, redirect: "manual" };
-  if (isAlone)
-    request.keepalive = false;
+  onInit?.(request);
   if (body !== undefined && !isOutgoing(body))
     request.body = body;
   return request;
@@ -933,12 +928,6 @@ async function entryIn(json, key, codec) {
 
 class UnreadableEntry {
   kind = "failed";
-  key;
-  context;
-  etag;
-  metadata;
-  expiresAt;
-  error;
   constructor(key, json, thrown) {
     this.key = key;
     this.context = json.context ?? "";
@@ -1803,7 +1792,7 @@ async function probeHealth(platform, pool, node) {
   const response = await probe(platform, `${url}/readyz`);
   const nowMs = platform.nowMs();
   pool.probed(node, clusterTagIn(response));
-  if (response !== undefined && response.status < 500) {
+  if (response && response.status < 500) {
     health.responded(nowMs);
     path.probed(nowMs - startMs, response.headers.get(TROUBLE_HEADER), nowMs);
   } else if (health.heardMs === heardMs)
@@ -2501,7 +2490,6 @@ var STARVED_MS = 1000;
 var UNREPEATED = IS_WORKERD ? {} : { redirect: "error", window: null };
 
 class Upload {
-  movedMs;
   #source;
   #platform;
   #onProgress;
@@ -3475,7 +3463,7 @@ class Outbox {
   async #refused(response) {
     const { status, headers } = response;
     const body = new Uint8Array(await response.arrayBuffer());
-    if (headers.has("X-Node"))
+    if (headers.has("X-Node") && status !== 504)
       return;
     if (status >= 502 || PASSING_STATUSES.includes(status))
       return itemResponse(response, body);
@@ -3502,7 +3490,7 @@ class Race {
   endLead() {
     const leader = this.#leader;
     this.#leader = undefined;
-    if (leader === undefined || leader.isCancelled)
+    if (!leader || leader.isCancelled)
       return [];
     return this.all.splice(0, Infinity, leader).filter((sent) => sent !== leader);
   }
@@ -3631,7 +3619,7 @@ class Attempts {
     const last = all.at(-1);
     const slowMs = this.#slowMs(running);
     const isSlow = clock.spentMs - last.sinceMs >= slowMs && !last.response?.ok;
-    if (!isSlow || !this.#mayRepeat(running) || outgoing !== undefined)
+    if (!isSlow || !this.#mayRepeat(running) || outgoing)
       return;
     const [nowMs, silentMs] = [platform.nowMs(), last.silentMs()];
     const mayHedge = all.length <= Math.min(HEDGES_MAX, retries);
@@ -4119,8 +4107,6 @@ var DROPPED_MS = 1000;
 var FORGOTTEN_MS = 60000;
 
 class WriteOrder {
-  platform;
-  mayDrop;
   lines = new Map;
   constructor(platform, mayDrop) {
     this.platform = platform;
@@ -4472,9 +4458,8 @@ function isDurable(acks) {
   return /durable=[1-9]/.test(acks);
 }
 function mayMove(body = "", consistency, isPlainAndDurable) {
-  if (isOutgoing(body) || body.length > MOVED_BYTES_MAX)
-    return false;
-  return consistency === "STRONG" || isPlainAndDurable;
+  const isHarmless = consistency === "STRONG" || isPlainAndDurable;
+  return isHarmless && !isOutgoing(body) && body.length <= MOVED_BYTES_MAX;
 }
 
 // src/client/transport/key-partition.ts
@@ -4892,8 +4877,6 @@ var WAIT_STEP_MS_MAX = 2500;
 var UPLOAD_STEP_MS = 50;
 
 class Transport {
-  options;
-  attempts;
   #budget;
   #outages;
   #movedMs = -Infinity;
@@ -5060,9 +5043,8 @@ class Transport {
       running.waitCount++;
     if (error.retry === "safe-with-idempotency-key")
       running.isUncertain = call.isWrite;
-    const asking = running.isUncertain && running.request.onUncertain?.(error, state.leftMs);
-    if (asking)
-      await asking.then(() => clock.spentMs += platform.nowMs() - nowMs);
+    if (running.isUncertain)
+      await running.request.onUncertain?.(error, running);
     if (next.pauseMs > 0)
       await sleep(platform, next.pauseMs, call.signal);
     clock.spentMs += next.pauseMs;
@@ -5079,10 +5061,10 @@ class Transport {
         this.#outages.delete(replicasOf(url));
   }
   #budgetMs(running) {
-    if (running.outgoing !== undefined)
+    if (running.outgoing)
       return running.timeoutMs;
     const leftMs = running.deadlineMs - running.clock.spentMs;
-    if (isLastAttempt(running, this.options) || running.isHurried || running.call.needsAllTime)
+    if (isLastAttempt(running, this.options) || running.isHurried || running.call.isOnce)
       return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
@@ -5149,7 +5131,6 @@ function isNodeAtFault({ attemptMs, timeoutMs }, error) {
 var REFRESH_MS = 30000;
 var REFRESH_AGAIN_MS = 5000;
 var PROBES_MAX = 16;
-var NO_OWNERS = [];
 
 class RingView {
   #transport;
@@ -5177,8 +5158,8 @@ class RingView {
       this.refresh().catch(() => {
         return;
       });
-    if (this.#ring === undefined)
-      return NO_OWNERS;
+    if (!this.#ring)
+      return [];
     const { replicasOf, partitionBits } = this.#ring;
     const owners = replicasOf(partitionOfKey(bucket, groupOf2(bucket, key) ?? key, partitionBits));
     for (const id of owners)
@@ -5192,18 +5173,16 @@ class RingView {
     this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
     const cluster = await this.#read("/v1/cluster");
     const tag = clusterTagOf(cluster.id ?? "");
-    const isNew = isWhole || cluster.layoutVersion !== this.layoutVersion || tag !== this.#cluster;
-    const ids = isNew ? await this.#readRing() : undefined;
+    if (cluster.layoutVersion !== this.layoutVersion || tag !== this.#cluster || isWhole)
+      await this.#readRing();
     this.#cluster = tag;
     this.#unprobed = new Map(this.#addresses);
     for (const id of this.#addresses.keys())
       this.#meet(id);
     this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
-    return ids;
   }
   #read(path) {
-    const call = { isWrite: false, awaitsNode: false };
-    return this.#transport.run({ method: "GET", path }, call, readJson);
+    return this.#transport.run({ method: "GET", path }, { isWrite: false, awaitsNode: false }, readJson);
   }
   async #readRing() {
     const ring = await this.#read("/v1/cluster/ring?compact=1");
@@ -5215,7 +5194,6 @@ class RingView {
       partitionBits: Math.log2(q),
       replicasOf: (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at].id)
     };
-    return nodes.map(({ id }) => id);
   }
   async #meet(id) {
     const url = this.#unprobed.get(id);
@@ -5421,7 +5399,7 @@ class NodePool {
   }
   knows(id) {
     const node = this.#nodes.find((each) => each.id === id);
-    return node !== undefined && (node.isGiven || node.health.state === "up");
+    return !!node && (node.isGiven || node.health.state === "up");
   }
   learn(id, url, cluster) {
     const known = this.#nodes.find((node) => node.id === id || node.url === url);
@@ -5436,7 +5414,7 @@ class NodePool {
       known.url = url;
   }
   probed(node, cluster) {
-    if (cluster !== undefined && cluster !== node.cluster)
+    if (cluster && cluster !== node.cluster)
       this.forget((each) => each === node);
   }
   forget(isGone) {

@@ -27,9 +27,6 @@ function retryOf(code) {
 
 class HutchError extends Error {
   name = "HutchError";
-  code;
-  retry;
-  data;
   constructor(code, message, options = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;

@@ -200,9 +200,9 @@ export interface HutchErrorOptions {
 /** The base and, for most codes, the only class; a subclass exists only where a caller handles it differently. */
 export class HutchError extends Error {
   override readonly name: string = "HutchError";
-  readonly code: ErrorCode;
-  readonly retry: Retry;
-  readonly data: Readonly<Record<string, unknown>>;
+  declare readonly code: ErrorCode;
+  declare readonly retry: Retry;
+  declare readonly data: Readonly<Record<string, unknown>>;
 
   constructor(code: ErrorCode, message: string, options: HutchErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });

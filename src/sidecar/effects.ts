@@ -33,7 +33,9 @@ export function effectOf(incoming: Incoming): Effect {
   if (method === "PATCH") return named ? "change" : "other";
   if (method === "PUT" || method === "DELETE") {
     if (!named && (!UNSTORAGE_PATH.test(path) || UNSTORAGE_BASE.test(path))) return "other";
-    return isConditional(incoming) ? "change" : "overwrite";
+    // In a cache, a context is a condition.
+    const context = head.context ?? incoming.parameter("context");
+    return context || isConditional(incoming) ? "change" : "overwrite";
   }
   if (method !== "POST") return "other";
   if (path === "/v1/batch") return head.contentType.startsWith(BATCH_TYPE) ? "other" : "change";
@@ -41,7 +43,14 @@ export function effectOf(incoming: Incoming): Effect {
   return NEW_KEY_PATH.test(path) && incoming.hasIdempotencyKey ? "change" : "other";
 }
 
-function isConditional(incoming: Incoming): boolean {
+/** Whether a caller may repeat, under its own keys, what the sidecar does not. Each coalesced call has one. */
+export function isRepeatedByCaller(incoming: Incoming): boolean {
+  const { path, head } = incoming;
+  if (path === "/v1/batch") return head.contentType.startsWith(BATCH_TYPE);
+  return path.startsWith("/v1/import/") && incoming.hasIdempotencyKey;
+}
+
+export function isConditional(incoming: Incoming): boolean {
   if (!incoming.head.hasRareOptions && !incoming.hasQuery) return false;
   const { headers } = incoming.request;
   return CONDITIONS.some((name) => headers.has(name) || incoming.parameter(name) !== undefined);

@@ -13,11 +13,18 @@ import { UPLOAD_SILENT_MS } from "../client/operations/upload.ts";
 import { mayMove } from "../client/transport/moving-writes.ts";
 import type { TransportCall } from "../client/transport/running-call.ts";
 import { RequestError } from "../client/values/errors.ts";
-import { type WireRequest, isOutgoing, problemOf } from "../client/wire/wire.ts";
+import { type TimeLeft, type WireRequest, isOutgoing, problemOf } from "../client/wire/wire.ts";
 import { FinalUncertainty, type NodeAnswer, answerOf } from "./answers.ts";
-import { type Effect, bucketOf, operationsOf } from "./effects.ts";
+import { withUnknownOutcomes } from "./batch-results.ts";
+import {
+  type Effect,
+  bucketOf,
+  isConditional,
+  isRepeatedByCaller,
+  operationsOf,
+} from "./effects.ts";
 import type { Incoming } from "./incoming.ts";
-import type { Nodes } from "./nodes.ts";
+import type { CallersRequest, Nodes } from "./nodes.ts";
 import type { Recognition } from "./recognition.ts";
 
 /** Bun repeats these methods by itself when a kept connection breaks. */
@@ -38,6 +45,7 @@ export class Forwarding {
   readonly #bucket: string | undefined;
   readonly #hasOwnKey: boolean;
   #isUncertain = false;
+  #isInCache = false;
   /** The last problem that was a response, and the error that stands for it. */
   #refusal: readonly [NodeAnswer, RequestError] | undefined;
 
@@ -62,14 +70,24 @@ export class Forwarding {
       headers["idempotency-key"] = nodes.transport.options.platform.newIdempotencyKey();
     if (isOutgoing(body) && !head.isChunked) headers["content-length"] = `${head.contentLength}`;
     const isKnown = this.#bucket !== undefined && recognition.isKnown(this.#bucket);
-    const request: WireRequest = {
+    const isAlone =
+      (effect === "other" || (effect === "change" && !isKnown)) && RESENT.includes(method);
+    let mayHaveBeenResent = false;
+    const request: CallersRequest = {
+      authorization: head.authorization,
       method: method as WireRequest["method"], // a node refuses the others
       path: incoming.target,
-      passedHeaders: headers,
       body,
       hasNewKey: this.#hasOwnKey || head.isFirstAttempt,
-      isAlone: (effect === "other" || (effect === "change" && !isKnown)) && RESENT.includes(method),
-      onUncertain: (error, leftMs) => this.#beforeRepeat(error, leftMs),
+      onInit: (init) => {
+        // The transport's own way would drop the empty ones.
+        Object.assign(init.headers!, headers); // `requestInit` has made them
+        if (isAlone) init.keepalive = false;
+        // A refusal may be that of the runtime's second request, after a first one that was applied.
+        if (mayHaveBeenResent) delete (init.headers as Record<string, string>)["X-Attempt"];
+        mayHaveBeenResent ||= !isAlone && RESENT.includes(method);
+      },
+      onUncertain: (error, running) => this.#beforeRepeat(error, running),
     };
     const isWrite = effect !== "read" && effect !== "touch";
     const call: TransportCall = {
@@ -78,8 +96,10 @@ export class Forwarding {
       timeoutMs: this.#timeoutMs(headers),
       signal: incoming.signal,
       isSmall: named !== undefined && !isOutgoing(body),
-      mayMove: isKnown && mayMove(body, head.consistency, effect === "overwrite"),
-      needsAllTime: effect === "other",
+      mayMove:
+        isKnown &&
+        mayMove(body, head.consistency, RESENT.includes(method) && !isConditional(incoming)),
+      isOnce: effect === "other",
     };
     return nodes.transport
       .run(request, call, (response) => this.#read(response))
@@ -103,35 +123,57 @@ export class Forwarding {
     if (this.#bucket !== undefined) this.#route.recognition.note(this.#bucket, headers);
     const isPassing = status >= 500 || status === 408 || status === 429;
     if (isPassing || (this.#isUncertain && status >= 400)) return this.#refuse(response);
+    const isBatch = this.#effect === "change" && this.#bucket === undefined && status === 200;
+    if (isBatch && (this.#isUncertain || this.#hasOwnKey)) return this.#readResults(response);
     return answerOf(response, this.#incoming.method);
   }
 
-  async #refuse(response: Response): Promise<never> {
+  /** Long results are streamed as they are, unless they may have the outcome of a write. */
+  async #readResults(response: Response): Promise<NodeAnswer> {
+    const isUncertain = this.#isUncertain;
+    const answer = await answerOf(response, "POST");
+    const isLong = answer.body instanceof ReadableStream;
+    if (isLong && operationsOf(this.#body)?.every(({ op }) => op === "get")) return answer;
+    const body = isLong ? await response.bytes() : (answer.body as Uint8Array); // HTTP 200 has one
+    const operations = isUncertain ? operationsOf(this.#body) : undefined;
+    const mayBeApplied = (index: number): boolean =>
+      isUncertain && operations?.[index]?.op !== "get";
+    const retry = this.#hasOwnKey ? "no" : "safe-with-idempotency-key";
+    return { ...answer, body: withUnknownOutcomes(body, mayBeApplied, retry) };
+  }
+
+  async #refuse(response: Response): Promise<NodeAnswer> {
     const answer = await answerOf(response, this.#incoming.method);
     const { status, headers, body } = answer;
     const text = utf8Text(body instanceof Uint8Array ? body : EMPTY_BYTES);
     const error = await problemOf(new Response(text, { status, headers }));
+    // An import that is refused halfway has had an effect, whatever it advises.
+    if (Number(error.data["imported"]) > 0) return answer;
     this.#refusal = [answer, error];
     throw error;
   }
 
   /** Rejects unless another attempt may follow one with an unknown outcome. */
-  async #beforeRepeat(error: RequestError, leftMs: number): Promise<void> {
-    if (this.#isUncertain) return;
-    if (
-      this.#effect === "other" ||
-      (this.#effect === "change" && !(await this.#isRecognised(leftMs)))
-    )
-      throw error;
+  async #beforeRepeat(error: RequestError, { clock, deadlineMs }: TimeLeft): Promise<void> {
+    if (this.#effect === "other") throw error;
+    if (this.#effect === "change" && !this.#isUncertain) {
+      const { nowMs } = this.#route.nodes.transport.options.platform;
+      const startMs = nowMs();
+      const isRecognised = await this.#isRecognised((deadlineMs - clock.spentMs) / 2);
+      clock.spentMs += nowMs() - startMs;
+      this.#isInCache = isRecognised === false;
+      if (!isRecognised) throw error;
+    }
     this.#isUncertain = true;
   }
 
-  async #isRecognised(leftMs: number): Promise<boolean> {
+  /** `undefined` if that cannot be found out. */
+  async #isRecognised(timeoutMs: number): Promise<boolean | undefined> {
     const buckets =
       this.#bucket === undefined
         ? operationsOf(this.#body)?.flatMap(({ op, bucket }) => (op === "get" ? [] : [bucket]))
         : [this.#bucket];
-    return !!buckets && this.#route.recognition.holdsFor(buckets, this.#incoming, leftMs / 2);
+    return buckets && this.#route.recognition.holdsFor(buckets, this.#incoming, timeoutMs);
   }
 
   #afterFailure(thrown: unknown): NodeAnswer {
@@ -147,8 +189,11 @@ export class Forwarding {
     if (isOfNode && !(isUnknown && this.#hasOwnKey)) return answer!;
     if (!isUnknown) throw ownRefusal(thrown);
     const { message } = thrown;
-    if (!this.#hasOwnKey && this.#incoming.hasIdempotencyKey)
-      throw new HutchError("write-indeterminate", message);
+    const mayRepeat =
+      this.#effect === "other"
+        ? isRepeatedByCaller(this.#incoming)
+        : !this.#hasOwnKey && !this.#isInCache;
+    if (mayRepeat) throw new HutchError("write-indeterminate", message);
     throw new FinalUncertainty(
       `${message}; the write may have been applied, so read before you repeat it`,
     );

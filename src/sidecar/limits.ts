@@ -1,4 +1,4 @@
-/** The limits of a sidecar. Above one of the first three, a request gets HTTP 503 `overloaded` at once. */
+/** The limits of a sidecar. Above one of the first three, a further request gets HTTP 503 `overloaded` at once. */
 
 /** Requests that wait for the head of their response. */
 export const REQUESTS_MAX: number = 4096;

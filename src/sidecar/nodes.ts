@@ -7,19 +7,20 @@
 import { messageOf } from "../base/errors.ts";
 import { type Platform, sleep } from "../client/platform/platform.ts";
 import { AddressCheck } from "../client/transport/address-check.ts";
-import { NodePool } from "../client/transport/node-pool.ts";
-import { probeHealth } from "../client/transport/probe.ts";
 import { RingView } from "../client/transport/ring-view.ts";
 import { RETRIES_DEFAULT, TIMEOUT_MS_DEFAULT, Transport } from "../client/transport/transport.ts";
 import { RequestError } from "../client/values/errors.ts";
 import { readJson } from "../client/wire/readings.ts";
-import type { Send } from "../client/wire/wire.ts";
+import type { Send, WireRequest } from "../client/wire/wire.ts";
 import type { Logger } from "../ports/logger.ts";
+import { ConfirmingPool } from "./confirming-pool.ts";
 import type { NamedKey } from "./incoming.ts";
 import { RING_EVERY_MS } from "./limits.ts";
 
-/** The pause after a failure, and while the sidecar knows only a part of the nodes that it has just heard of. */
+/** The pause after a failure, and after a new layout, whose nodes may still be starting. */
 const RING_AGAIN_MS = 1000;
+/** A learned node that is down for this long is forgotten, until the ring names it as up. */
+const FORGOTTEN_AFTER_MS = 10 * 60_000;
 const READY_MS = 1000;
 
 export interface SidecarPlatform extends Platform {
@@ -36,24 +37,37 @@ export interface NodesOptions {
   readonly logger: Logger;
 }
 
+export interface CallersRequest extends WireRequest {
+  readonly authorization?: string | null;
+}
+
+/** Asks different clusters about a bucket with the token of the request. */
+class CallersAddressCheck extends AddressCheck {
+  override admit(
+    request: CallersRequest,
+    _: unknown,
+    waitMsMax: number,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const token = /^bearer +([!-~]+)$/i.exec(request.authorization ?? "")?.[1] ?? "";
+    return super.admit(request, () => token, waitMsMax, signal);
+  }
+}
+
 type RingState = "unread" | "followed" | "refused" | "failing";
 
 export class Nodes {
   /** For the requests of callers. It has no token. */
   readonly transport: Transport;
-  readonly pool: NodePool;
+  readonly pool: ConfirmingPool;
   readonly #options: NodesOptions;
   /** A socket does not tell whether the ports of the nodes have TLS, so it leads to no ring. */
   readonly #ring: RingView | undefined;
   #state: RingState = "unread";
-  #readiness: Promise<unknown> | undefined;
 
   constructor(options: NodesOptions) {
     const { urls, platform, ringToken: token } = options;
-    const firstIndex = Math.floor(platform.random() * urls.length);
-    const pool: NodePool = new NodePool(urls, "spread", firstIndex, (node) => {
-      void probeHealth(platform, pool, node);
-    });
+    const pool = new ConfirmingPool(urls, platform);
     const rules = {
       pool,
       retries: RETRIES_DEFAULT,
@@ -65,14 +79,14 @@ export class Nodes {
     this.pool = pool;
     this.transport = new Transport({
       ...rules,
-      platform: { ...platform, send: platform.sendEncoded },
-      addressCheck: urls.length > 1 ? new AddressCheck(platform, urls) : undefined,
+      platform: { ...platform, send: pool.confirming(platform.sendEncoded) },
+      addressCheck: urls.length > 1 ? new CallersAddressCheck(platform, urls) : undefined,
     });
     const protocol = ["https:", "http:"].find((one) => urls.some((url) => url.startsWith(one)));
+    const own = { ...platform, send: pool.confirming(platform.send) };
+    const ringTransport = new Transport({ ...rules, platform: own, token });
     this.#ring =
-      protocol === undefined
-        ? undefined
-        : new RingView(new Transport({ ...rules, platform, token }), pool, platform, protocol);
+      protocol === undefined ? undefined : new RingView(ringTransport, pool, platform, protocol);
   }
 
   /** 0 while no ring is followed. */
@@ -86,12 +100,10 @@ export class Nodes {
     return this.#ring!.ownersOf(bucket, text, isWrite); // it has a layout
   }
 
-  /** Resolves if a node is ready. Simultaneous callers share one question. */
-  ready(): Promise<unknown> {
+  /** Resolves to the answer of a node that is ready. @param path `/readyz`, with the caller's query */
+  ready(path: string): Promise<unknown> {
     const call = { isWrite: false, awaitsNode: false, timeoutMs: READY_MS };
-    return (this.#readiness ??= this.transport
-      .run({ method: "GET", path: "/readyz" }, call, readJson)
-      .finally(() => (this.#readiness = undefined)));
+    return this.transport.run({ method: "GET", path }, call, readJson);
   }
 
   /** Reads the ring until the signal aborts. Never rejects. */
@@ -111,14 +123,14 @@ export class Nodes {
 
   /** Returns the mean pause before the next reading. */
   async #read(ring: RingView): Promise<number> {
-    const { logger } = this.#options;
+    const { platform, logger } = this.#options;
     const [state, version] = [this.#state, ring.layoutVersion];
     try {
-      const ids = new Set(await ring.refresh(true));
-      this.pool.forget(({ id, health }) => !ids.has(id) && health.state === "down");
+      await ring.refresh(true);
+      this.pool.forget(({ health }) => health.downMs(platform.nowMs()) > FORGOTTEN_AFTER_MS);
       this.#state = "followed";
       if (state === "followed" && version === ring.layoutVersion) return RING_EVERY_MS;
-      logger.info("ring_followed", { layoutVersion: ring.layoutVersion, nodes: ids.size });
+      logger.info("ring_followed", { layoutVersion: ring.layoutVersion });
     } catch (thrown) {
       const reason = messageOf(thrown);
       if (thrown instanceof RequestError && [401, 403].includes(thrown.status)) {

@@ -15,7 +15,7 @@ const ASKED_MAX = 16;
 export class Recognition {
   readonly #transport: Transport;
   /** The time of each bucket's last durable write. */
-  readonly #durableMs = new RecentMap<{ atMs: number }>();
+  #durableMs = new RecentMap<{ atMs: number }>();
 
   constructor(transport: Transport) {
     this.#transport = transport;
@@ -31,32 +31,39 @@ export class Recognition {
     else this.#durableMs.set(bucket, { atMs });
   }
 
+  /** Call this when a bucket may have changed its kind. */
+  clear(): void {
+    this.#durableMs = new RecentMap();
+  }
+
   isKnown(bucket: string): boolean {
     return this.#nowMs - (this.#durableMs.get(bucket)?.atMs ?? -Infinity) < KNOWN_MS;
   }
 
-  /** Asks with the caller's token about the buckets that are not known. Without an answer, it returns false. */
+  /** Asks with the caller's token about the buckets that are not known. Without an answer, it returns `undefined`. */
   async holdsFor(
     buckets: readonly unknown[],
     { head, signal }: Incoming,
     timeoutMs: number,
-  ): Promise<boolean> {
-    const passedHeaders = head.authorization === null ? {} : { authorization: head.authorization };
-    const ask = async (bucket: unknown): Promise<boolean> => {
+  ): Promise<boolean | undefined> {
+    const headers = { Authorization: head.authorization ?? "" };
+    const ask = async (bucket: unknown): Promise<boolean | undefined> => {
       if (typeof bucket !== "string" || bucketNameMistake(bucket) !== "") return false;
       const request = {
         method: "GET",
         path: bucketPath("buckets", bucket),
-        passedHeaders,
+        headers,
       } as const;
       const call = { isWrite: false, isSmall: true, timeoutMs, signal };
       return this.#transport.run(request, call, readJson).then(
         (properties) => !Object(properties).cache,
-        () => false,
+        () => undefined,
       );
     };
     const unknown = [...new Set(buckets)].filter((bucket) => !this.isKnown(String(bucket)));
-    return unknown.length <= ASKED_MAX && !(await Promise.all(unknown.map(ask))).includes(false);
+    if (unknown.length > ASKED_MAX) return undefined;
+    const answers = await Promise.all(unknown.map(ask));
+    return answers.includes(false) ? false : answers.every(Boolean) || undefined;
   }
 
   get #nowMs(): number {

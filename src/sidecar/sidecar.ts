@@ -29,6 +29,8 @@ export interface SidecarOptions extends NodesOptions {
   readonly origins: readonly string[];
 }
 
+const CHANGES_BUCKET = /^\/v1\/(?:buckets|restore)\//;
+
 type Answer = Response | Promise<Response>;
 
 export class Sidecar {
@@ -79,12 +81,12 @@ export class Sidecar {
     this.#streams.stop();
   }
 
-  fetch(request: Request, server?: Partial<HttpServer>): Answer {
-    if (this.#cors === undefined) return this.#answer(request, server);
-    return this.#cors.around(request, () => this.#answer(request, server));
+  answer(request: Request, server?: Partial<HttpServer>): Answer {
+    if (this.#cors === undefined) return this.#receive(request, server);
+    return this.#cors.around(request, () => this.#receive(request, server));
   }
 
-  #answer(request: Request, server: Partial<HttpServer> | undefined): Answer {
+  #receive(request: Request, server: Partial<HttpServer> | undefined): Answer {
     this.#metrics.requests.value++;
     return this.#serve(new Incoming(request, server));
   }
@@ -118,7 +120,8 @@ export class Sidecar {
       // Without `X-Cluster`, no client or sidecar takes this address for a node.
       if (path === "/healthz") return Response.json({ status: "ok" }, { headers: this.#headers() });
       if (path === "/readyz") return this.#readiness(incoming);
-      return path === "/metrics" ? this.#metrics.answer(this.#headers()) : undefined;
+      const isOwn = path === "/metrics" && namedNodeOf(incoming).length === 0;
+      return isOwn ? this.#metrics.answer(this.#headers()) : undefined;
     }
     if (!path.startsWith("/v1/admin/") || method === "OPTIONS") return undefined;
     if (namedNodeOf(incoming).length > 0) return undefined;
@@ -135,8 +138,8 @@ export class Sidecar {
         new HutchError("shutting-down", "Cannot serve: the sidecar is stopping"),
       );
     try {
-      await this.#route.nodes.ready();
-      return Response.json({ status: "ready" }, { headers: this.#headers() });
+      const answer = await this.#route.nodes.ready(incoming.target);
+      return Response.json(answer, { headers: this.#headers() });
     } catch (thrown) {
       const detail = `Cannot find a node that is ready: ${messageOf(thrown)}`;
       return this.#problem(incoming, new HutchError("unavailable", detail));
@@ -157,7 +160,11 @@ export class Sidecar {
       const body =
         bytes === 0
           ? undefined
-          : await bodyOf(incoming, this.#options.platform, effect !== "other");
+          : await bodyOf(
+              incoming,
+              this.#route.nodes.transport.options.platform,
+              effect !== "other",
+            );
       const answer = await new Forwarding(this.#route, incoming, effect, body).run();
       return responseOf(
         answer.body instanceof ReadableStream ? this.#streamed(incoming, effect, answer) : answer,
@@ -168,6 +175,7 @@ export class Sidecar {
       this.#requestCount--;
       this.#keptBytes -= bytes;
       if (effect !== "read") this.#hotKeys.written(incoming.named?.place);
+      if (effect === "other" && CHANGES_BUCKET.test(incoming.path)) this.#route.recognition.clear();
     }
   }
 

@@ -63,6 +63,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "cli/console/key-file.ts readTextFile": "reads text as it is",
   "cli/console/config-file.ts": "hands what TOML or JSON have made to `loadConfig`",
   "cli/console/pem-file.ts": "hands certificates and keys to the runtime",
+  "sidecar/effects.ts": "`JSON.parse`; a batch that it cannot read is not repeated",
   "cli/tour/tour.ts": "answers of the nodes that it has started itself",
   "client/operations/ensure.ts": "parses only the JSON that it has just made, as a copy",
   "client/client.ts": "answers of nodes; `test/client`",

@@ -91,7 +91,10 @@ describe("metrics of a node", () => {
   test("docs/metrics.md explains metrics that there are, and all that alerts watch", () => {
     const plainName = (name: string): string => name.replace(/_(bucket|count|sum)$/, "");
     const exported = new Set([...exportedNames()].map(plainName));
-    const explained = usedNames(fileOf("docs/metrics.md"));
+    // `sidecar/operation.test.ts` compares those of the sidecar.
+    const explained = usedNames(fileOf("docs/metrics.md")).filter(
+      (name) => !name.startsWith("hutch_sidecar_"),
+    );
     expect(explained.filter((name) => !exported.has(name))).toEqual([]);
     const watched = usedNames(fileOf(RULES)).map(plainName);
     expect(watched.filter((name) => !explained.includes(name))).toEqual([]);

@@ -1,6 +1,7 @@
 /** What a sidecar repeats, and what it tells its caller when it does not. */
 import { describe, expect, test } from "bun:test";
 import { BATCH_TYPE } from "../../src/base/encoding/batch-groups.ts";
+import { HutchClient } from "../../src/client/index.ts";
 import { BODY_BYTES_MAX } from "../../src/sidecar/limits.ts";
 import {
   MockCluster,
@@ -65,6 +66,8 @@ const NOT_REPEATED: readonly Call[] = [
   ["PATCH", "/v1/kv/cache/k"],
   ["PATCH", "/v1/kv/cache/k", KEYED],
   ["PUT", "/v1/kv/cache/k", { "If-None-Match": "*" }],
+  ["PUT", "/v1/kv/cache/k", { "X-Causal-Context": "read" }],
+  ["GET", "/redis/b/incr/k", KEYED],
   ["DELETE", "/v1/kv/cache/k?if-match=*"],
   ["DELETE", "/unstorage/b/base/:"],
   ["PUT", "/v1/buckets/b"],
@@ -90,7 +93,8 @@ describe("after an unknown outcome", () => {
     // It leaves a kept connection.
     await (await side.call("/v1/kv/b/warm")).text();
     cluster.handler = (_, node) => (cluster.seen.length === 2 ? node.restart() : undefined);
-    const retry = call[2] === KEYED ? "safe-with-idempotency-key" : "no";
+    const hasKeys = (call[2] === KEYED && call[1] === "/v1/import/b") || call[2]?.["Content-Type"];
+    const retry = hasKeys ? "safe-with-idempotency-key" : "no";
     const response = await side.call(call[1], initOf(call));
     expect(await problemIn(response)).toEqual([504, "write-indeterminate", retry, "sidecar"]);
     expect(cluster.seen).toHaveLength(2);
@@ -118,6 +122,18 @@ describe("after an unknown outcome", () => {
     expect(cluster.seen).toHaveLength(4);
   });
 
+  test("nor beyond a change of that bucket", async () => {
+    const cluster = new MockCluster(1);
+    const side = startSidecar(cluster.urls);
+    cluster.handler = (_, node) =>
+      cluster.seen.length === 3
+        ? node.unknownOutcome()
+        : node.respond("", 200, { "X-Acks": "durable=2" });
+    await side.call("/v1/kv/cache/k", PATCH);
+    await side.call("/v1/buckets/cache", { method: "PUT", body: "{}" });
+    expect((await side.call("/v1/kv/cache/k", PATCH)).status).toBe(504);
+  });
+
   test("a later refusal does not hide it", async () => {
     const cluster = new MockCluster(1);
     const side = startSidecar(cluster.urls);
@@ -131,6 +147,27 @@ describe("after an unknown outcome", () => {
       "no",
       "sidecar",
     ]);
+  });
+
+  test("neither does the refusal of one write in a batch", async () => {
+    const cluster = new MockCluster(1);
+    const refused = '{"status":503,"problem":{"code":"unavailable","retry":"safe"}}';
+    const read = '{"status":200,"value":12345678901234567890}';
+    cluster.handler = (_, node) =>
+      cluster.seen.length === 1
+        ? node.unknownOutcome()
+        : node.respond(`{"results":[${refused},${refused},${read}]}`);
+    const body = JSON.stringify({
+      ops: ["patch", "get", "get"].map((op) => ({ op, bucket: "b" })),
+    });
+    const text = await (
+      await startSidecar(cluster.urls).call("/v1/batch", { method: "POST", body })
+    ).text();
+    expect(text).toEndWith(`,${refused},${read}]}\n`);
+    expect(JSON.parse(text).results[0]).toMatchObject({
+      status: 504,
+      problem: { code: "write-indeterminate", retry: "no" },
+    });
   });
 
   test("only a caller with its own key is advised to repeat", async () => {
@@ -188,6 +225,42 @@ test.each([
     200,
   );
   expect(cluster.seen.map((seen) => seen.headers["x-attempt"])).toEqual(wanted);
+});
+
+test("a refused PUT may have been resent by the runtime, so its retry is no first attempt", async () => {
+  const cluster = new MockCluster(1);
+  cluster.handler = (_, node) => [node.problem(503, "overloaded", "safe")][cluster.seen.length - 1];
+  await startSidecar(cluster.urls).call("/v1/kv/b/k", { method: "PUT", body: "v" });
+  expect(cluster.seen.map((seen) => seen.headers["x-attempt"])).toEqual(["first", undefined]);
+});
+
+test("an import that was refused halfway is not sent again", async () => {
+  const cluster = new MockCluster(1);
+  cluster.handler = (_, node) =>
+    node.respond('{"code":"overloaded","retry":"safe","imported":2}', 503);
+  const { status } = await startSidecar(cluster.urls).call("/v1/import/b", {
+    method: "POST",
+    body: "{}",
+  });
+  expect([status, cluster.seen.length]).toEqual([503, 1]);
+});
+
+test("a client whose coalesced calls are lost behind the sidecar takes their outcome for unknown", async () => {
+  const cluster = new MockCluster(1);
+  const side = startSidecar(cluster.urls);
+  const bucket = new HutchClient({ urls: [side.url], token: "alice" }).bucket("b");
+  const headers = { "X-Batch": "1", "X-Causal-Context": "c" };
+  let lostKeys: string[] = [];
+  cluster.handler = async ({ target, request }, node) => {
+    if (target !== "/v1/batch") return node.respond(null, 204, headers);
+    lostKeys = [...lostKeys, ...(await request.text()).match(/(?<="Idempotency-Key":")\w+/g)!];
+    return new Response(null, { status: 502 });
+  };
+  await bucket.put("warm", 1);
+  await Promise.all(Array.from({ length: 8 }, (_, at) => bucket.put(`k${at}`, 1)));
+  const again = cluster.seen.filter((seen) => lostKeys.includes(seen.headers["idempotency-key"]!));
+  expect(again.length).toBeGreaterThan(1);
+  expect(again.map((seen) => seen.headers["x-attempt"])).toEqual(lostKeys.map(() => undefined));
 });
 
 test("a silent node gets a share of X-Timeout, and the call ends within it", async () => {

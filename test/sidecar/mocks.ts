@@ -129,7 +129,7 @@ export class MockCluster {
     if (BACKGROUND.test(pathname)) return this.#background(node, pathname, seen);
     if (pathname === "/v1/buckets/secret") return node.problem(403, "forbidden", "no");
     if (request.method === "GET" && pathname.startsWith("/v1/buckets/"))
-      return node.respond(JSON.stringify({ cache: pathname.endsWith("/cache") }));
+      return node.respond(JSON.stringify({ cache: pathname.endsWith("/cache"), links: [] }));
     this.seen.push(seen);
     return (await this.handler(seen, node)) ?? node.respond("ok");
   }
@@ -185,7 +185,12 @@ export function startSidecar(
     logger,
     ...options,
   });
-  const server = startHttpServer({ app: sidecar, hostname: "127.0.0.1", port, logger });
+  const server = startHttpServer({
+    app: { fetch: sidecar.answer.bind(sidecar) },
+    hostname: "127.0.0.1",
+    port,
+    logger,
+  });
   sidecar.start();
   stops.push(() => (sidecar.stop(), server.stop(0)));
   const url = `http://127.0.0.1:${server.port}`;

@@ -29,6 +29,7 @@ test("an idle sidecar learns a new node, and all routes outlive the nodes that i
     expect((await side.call(path, init)).headers.get("X-Node")).toBe("n3");
   expect((await side.call("/readyz")).status).toBe(200);
   // The given address stays.
+  side.skip(11 * 60_000);
   await soon("n2 is forgotten", async () => (await side.metric("nodes")) === 2);
 });
 
@@ -80,6 +81,49 @@ test.each([
     expect((await side.call("/v1/kv/b/k", AS_ALICE)).headers.get("X-Node")).toBe("n1");
   for (const { target, headers } of atStranger())
     expect([target, headers["authorization"]]).toEqual(["/healthz", undefined]);
+});
+
+test.each(["after a failure", "after a silence"])(
+  "a stranger at a learned address gets no token %s",
+  async (when) => {
+    const cluster = new MockCluster(2);
+    cluster.replicas = [1];
+    const side = await startRouting(cluster);
+    // The ring would be read at that address too.
+    side.sidecar.stop();
+    const taken = cluster.nodes[1]!;
+    taken.kill();
+    if (when === "after a failure") await side.call("/v1/kv/b/k");
+    const tokens: unknown[] = [];
+    using stranger = Bun.serve({
+      hostname: "127.0.0.1",
+      port: new URL(taken.url).port,
+      fetch: ({ headers }) => (
+        tokens.push(headers.get("Authorization")),
+        new Response(null, { status: 404 })
+      ),
+    });
+    side.skip(when === "after a failure" ? 2000 : 11_000);
+    await soon(`port ${stranger.port} is forgotten`, async () => {
+      expect((await side.call("/v1/kv/b/k", { ...PUT, ...AS_ALICE })).status).toBe(200);
+      return (await side.metric("nodes")) === 1;
+    });
+    expect(new Set(tokens)).toEqual(new Set([null]));
+  },
+);
+
+test("the addresses of two clusters are asked with the caller's token, and refused for an unlinked bucket", async () => {
+  const cluster = new MockCluster(2);
+  cluster.nodes[1]!.identity["X-Cluster"] = "deadbeef";
+  cluster.handler = (_, node) => node.respond("ok", 200, { "X-Batch": "1" });
+  const side = startSidecar(cluster.urls);
+  await side.call("/v1/kv/other/k");
+  await soon("the warning", () => side.events.includes("different_clusters"));
+  expect((await side.call("/v1/kv/b/k", { ...PUT, ...AS_ALICE })).status).toBe(503);
+  const asked = cluster.all.filter(({ target }) => target === "/v1/buckets/b");
+  expect(asked.map(({ headers }) => headers["authorization"])).toEqual(
+    Array(2).fill("Bearer alice"),
+  );
 });
 
 test("it never learns its own address, even under its own name", async () => {

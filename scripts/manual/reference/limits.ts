@@ -16,6 +16,9 @@ import { keyValuesBytesMax } from "../../../src/ports/memory-shares.ts";
 import { SMALL_REWRITE_BYTES_MAX } from "../../../src/quorum/large-rewrite.ts";
 import { REWRITING_BYTES_MAX, SLOTLESS_REWRITES_MAX } from "../../../src/quorum/rewrite-budget.ts";
 import * as lease from "../../../src/client/operations/lease.ts";
+import * as sidecar from "../../../src/sidecar/limits.ts";
+import { UPLOAD_SILENT_MS } from "../../../src/client/operations/upload.ts";
+import { LEVELS_MAX, RECENT_BYTES_MAX } from "../../../src/base/collections/recent-reads.ts";
 import { JOBS_MAX } from "../../../src/cluster/interface/admin/admin-jobs.ts";
 import { SURVEYED_PER_SECOND_MAX } from "../../../src/cluster/interface/admin/paced-survey.ts";
 import { INLINE_DESCRIPTORS_MAX, RECOUNT_MS } from "../../../src/bun/meters/descriptor-counts.ts";
@@ -218,6 +221,16 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["cluster keys", String(keyRing.KEYS_MAX), "`hutch keys install` is refused"],
     ["series of one metric", String(SERIES_MAX), "further series are counted as `other`, or left out of a gauge; down peers and the largest hint backlogs are kept"],
     ["open files counted during a scrape", String(INLINE_DESCRIPTORS_MAX), `files and connections are counted in the background, at most every ${RECOUNT_MS / 1000} s, and a scrape shows the previous count`],
+  ],
+  Sidecar: [
+    ["requests that wait for nodes", count(sidecar.REQUESTS_MAX), OVERLOADED],
+    ["open watches and other streamed responses", count(sidecar.STREAMS_MAX), `${OVERLOADED}, except for single keys`],
+    ["request bodies that are kept for a retry", size(sidecar.KEPT_BYTES_MAX), OVERLOADED],
+    ["one such body", size(sidecar.BODY_BYTES_MAX), `it is streamed, and not repeated once that much was sent; its timeout is at least ${duration(UPLOAD_SILENT_MS)} of silence`],
+    ["memory for hot keys", size(RECENT_BYTES_MAX), "unused ones are evicted"],
+    ["value of a hot key", size(sidecar.WHOLE_ANSWER_BYTES_MAX), "each read goes to a node"],
+    ["time for which a hot key is served without a node", duration(sidecar.HOT_MS_MAX), "it is read again, and its token checked"],
+    ["combinations of token, level and representation among hot keys", count(LEVELS_MAX), "the memory is cleared"],
   ],
   "Client libraries": [
     ["value after decompression", size(DECODED_BYTES_MAX), "`ValueError`"],

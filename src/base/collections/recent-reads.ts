@@ -27,7 +27,7 @@ const ENTRY_BYTES = 1024;
 /** The size of a map into which every result fits. */
 export const RECENT_BYTES_MIN: number = ENTRY_BYTES + RECENT_RESULT_BYTES_MAX;
 /** A write drops one entry for each level in use. One more level than this clears the cache. */
-const LEVELS_MAX = 16;
+export const LEVELS_MAX: number = 16;
 
 export interface EvictingMap<Value> {
   get(key: string): Value | undefined;

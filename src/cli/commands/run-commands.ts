@@ -110,7 +110,7 @@ export const RUN_COMMANDS: Commands = {
       .option("--ca <FILE>", "CA certificates (PEM) to trust for HTTPS (also HUTCH_CA)")
       .examples(
         "hutch sidecar --url 10.0.0.1:7001,10.0.0.2:7001",
-        "hutch sidecar --url https://kv.example.org:7001 --ca ca.pem --socket hutch.sock",
+        "hutch sidecar --url https://kv:7001 --ca ca.pem --socket hutch.sock",
       )
       .action(async (options) => {
         liftFetchLimit();

@@ -45,7 +45,8 @@ export async function runSidecar(options: Options): Promise<void> {
   process.on("SIGHUP", () => ending.onHangUp());
   const idleTimeout = SETTINGS.idleTimeoutMs.default / 1000;
   const { host: hostname, port } = listen;
-  const server = new ClientPort({ app: sidecar, hostname, port, logger, idleTimeout });
+  const app = { fetch: sidecar.answer.bind(sidecar) };
+  const server = new ClientPort({ app, hostname, port, logger, idleTimeout });
   await server.takeSocket(settings).catch(async (thrown: unknown) => {
     await server.stop(0);
     throw thrown;

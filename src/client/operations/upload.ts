@@ -30,7 +30,7 @@ const STARVED_MS = 1000;
 const UNREPEATED = IS_WORKERD ? {} : { redirect: "error", window: null };
 
 export class Upload implements OutgoingBody {
-  movedMs: number;
+  declare movedMs: number;
   readonly #source: UploadSource;
   readonly #platform: Platform;
   readonly #onProgress: Progress | undefined;

@@ -170,7 +170,7 @@ export class Attempts {
     const last = all.at(-1)!; // the first request is sent before any check
     const slowMs = this.#slowMs(running);
     const isSlow = clock.spentMs - last.sinceMs >= slowMs && !last.response?.ok;
-    if (!isSlow || !this.#mayRepeat(running) || outgoing !== undefined) return undefined;
+    if (!isSlow || !this.#mayRepeat(running) || outgoing) return undefined;
     const [nowMs, silentMs] = [platform.nowMs(), last.silentMs()];
     const mayHedge = all.length <= Math.min(HEDGES_MAX, retries);
     if (pool.size === 1)

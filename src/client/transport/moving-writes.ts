@@ -20,6 +20,6 @@ export function mayMove(
   consistency: string | undefined,
   isPlainAndDurable: boolean,
 ): boolean {
-  if (isOutgoing(body) || body.length > MOVED_BYTES_MAX) return false;
-  return consistency === "STRONG" || isPlainAndDurable;
+  const isHarmless = consistency === "STRONG" || isPlainAndDurable;
+  return isHarmless && !isOutgoing(body) && body.length <= MOVED_BYTES_MAX;
 }

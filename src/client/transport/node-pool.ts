@@ -197,7 +197,7 @@ export class NodePool {
    */
   knows(id: string): boolean {
     const node = this.#nodes.find((each) => each.id === id);
-    return node !== undefined && (node.isGiven || node.health.state === "up");
+    return !!node && (node.isGiven || node.health.state === "up");
   }
 
   /**
@@ -217,7 +217,7 @@ export class NodePool {
 
   /** Drops an address from the ring if a probe has met a node of another cluster there. */
   probed(node: PoolNode, cluster: string | undefined): void {
-    if (cluster !== undefined && cluster !== node.cluster) this.forget((each) => each === node);
+    if (cluster && cluster !== node.cluster) this.forget((each) => each === node);
   }
 
   /** Drops addresses that come from the ring. */

@@ -139,7 +139,8 @@ export class Outbox {
   async #refused(response: Response): Promise<Response | undefined> {
     const { status, headers } = response;
     const body = new Uint8Array(await response.arrayBuffer());
-    if (headers.has("X-Node")) return undefined;
+    // A node that refuses a batch has run no item. A sidecar responds with HTTP 504 if it cannot tell.
+    if (headers.has("X-Node") && status !== 504) return undefined;
     if (status >= 502 || PASSING_STATUSES.includes(status)) return itemResponse(response, body);
     this.#options.isCoalescing = false;
     return undefined;

@@ -31,7 +31,7 @@ export async function probeHealth(
   const response = await probe(platform, `${url}/readyz`);
   const nowMs = platform.nowMs();
   pool.probed(node, clusterTagIn(response));
-  if (response !== undefined && response.status < 500) {
+  if (response && response.status < 500) {
     health.responded(nowMs);
     path.probed(nowMs - startMs, response.headers.get(TROUBLE_HEADER), nowMs);
   } else if (health.heardMs === heardMs) health.failed(nowMs);

@@ -43,7 +43,7 @@ export class Race {
   endLead(): Sent[] {
     const leader = this.#leader;
     this.#leader = undefined;
-    if (leader === undefined || leader.isCancelled) return [];
+    if (!leader || leader.isCancelled) return [];
     return this.all.splice(0, Infinity, leader).filter((sent) => sent !== leader);
   }
 

@@ -34,8 +34,6 @@ interface Ring {
   readonly replicasOf: (partition: number) => readonly string[];
 }
 
-const NO_OWNERS: readonly string[] = [];
-
 export class RingView {
   readonly #transport: Transport;
   readonly #pool: NodePool;
@@ -74,7 +72,7 @@ export class RingView {
   ownersOf(bucket: string, key: string, isWrite: boolean): readonly string[] {
     // After a failure the old ring is kept, and a later request tries again.
     if (this.#platform.nowMs() >= this.#dueMs) this.refresh().catch(() => undefined);
-    if (this.#ring === undefined) return NO_OWNERS;
+    if (!this.#ring) return [];
     const { replicasOf, partitionBits } = this.#ring;
     const owners = replicasOf(partitionOfKey(bucket, groupOf(bucket, key) ?? key, partitionBits));
     for (const id of owners) void this.#meet(id);
@@ -83,31 +81,29 @@ export class RingView {
     return [...owners.slice(start), ...owners.slice(0, start)];
   }
 
-  /**
-   * Resolves to the ids of all nodes in the ring, or to `undefined` if that has not been read again.
-   *
-   * @param isWhole reads the ring also if the layout is unchanged, for the nodes that have moved or returned
-   */
-  async refresh(isWhole?: boolean): Promise<readonly string[] | undefined> {
+  /** @param isWhole reads the ring also if the layout is unchanged, for the nodes that have moved or returned */
+  async refresh(isWhole?: boolean): Promise<void> {
     this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
     // The shapes are those of docs/rest.md; the responses come from nodes.
     const cluster = (await this.#read("/v1/cluster")) as { id?: string; layoutVersion: number };
     const tag = clusterTagOf(cluster.id ?? "");
-    const isNew = isWhole || cluster.layoutVersion !== this.layoutVersion || tag !== this.#cluster;
-    const ids = isNew ? await this.#readRing() : undefined;
+    if (cluster.layoutVersion !== this.layoutVersion || tag !== this.#cluster || isWhole)
+      await this.#readRing();
     this.#cluster = tag;
     this.#unprobed = new Map(this.#addresses);
     for (const id of this.#addresses.keys()) void this.#meet(id);
     this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
-    return ids;
   }
 
   #read(path: string): Promise<unknown> {
-    const call = { isWrite: false, awaitsNode: false };
-    return this.#transport.run({ method: "GET", path }, call, readJson);
+    return this.#transport.run(
+      { method: "GET", path },
+      { isWrite: false, awaitsNode: false },
+      readJson,
+    );
   }
 
-  async #readRing(): Promise<string[]> {
+  async #readRing(): Promise<void> {
     const ring = (await this.#read("/v1/cluster/ring?compact=1")) as CompactRing;
     const { layoutVersion, q, n, nodes, replicas } = ring;
     const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
@@ -118,7 +114,6 @@ export class RingView {
       replicasOf: (partition) =>
         replicas.slice(partition * n, partition * n + n).map((at) => nodes[at]!.id),
     };
-    return nodes.map(({ id }) => id);
   }
 
   /**

@@ -73,8 +73,8 @@ const WAIT_STEP_MS_MAX = 2500;
 const UPLOAD_STEP_MS = 50;
 
 export class Transport {
-  readonly options: TransportOptions;
-  readonly attempts: Attempts;
+  declare readonly options: TransportOptions;
+  declare readonly attempts: Attempts;
   readonly #budget: RetryBudget;
   readonly #outages: Outages;
   /** The latest `movedMs` of all queues. The request that holds a session's lane may wait in any of them. */
@@ -267,8 +267,7 @@ export class Transport {
     if (next.countsAs === "overload") running.overloadCount++;
     if (next.countsAs === "wait") running.waitCount++;
     if (error.retry === "safe-with-idempotency-key") running.isUncertain = call.isWrite;
-    const asking = running.isUncertain && running.request.onUncertain?.(error, state.leftMs);
-    if (asking) await asking.then(() => (clock.spentMs += platform.nowMs() - nowMs));
+    if (running.isUncertain) await running.request.onUncertain?.(error, running);
     if (next.pauseMs > 0) await sleep(platform, next.pauseMs, call.signal);
     clock.spentMs += next.pauseMs;
   }
@@ -286,9 +285,9 @@ export class Transport {
   }
 
   #budgetMs(running: Running): number {
-    if (running.outgoing !== undefined) return running.timeoutMs;
+    if (running.outgoing) return running.timeoutMs;
     const leftMs = running.deadlineMs - running.clock.spentMs;
-    if (isLastAttempt(running, this.options) || running.isHurried || running.call.needsAllTime)
+    if (isLastAttempt(running, this.options) || running.isHurried || running.call.isOnce)
       return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }

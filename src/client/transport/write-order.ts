@@ -40,9 +40,9 @@ interface Line {
 }
 
 export class WriteOrder {
-  readonly platform: Platform;
+  declare readonly platform: Platform;
   /** The runtime may drop a call without ending it, as Workers do. */
-  readonly mayDrop: boolean;
+  declare readonly mayDrop: boolean;
   /** Only keys with a pending write have a line. */
   readonly lines: Map<string, Line> = new Map();
 

@@ -170,12 +170,12 @@ export async function entryIn<Value, Input>(
 
 class UnreadableEntry implements FailedEntry {
   readonly kind = "failed";
-  readonly key: string;
-  readonly context: string;
-  readonly etag: string;
-  readonly metadata: Metadata;
-  readonly expiresAt: string | undefined;
-  readonly error: HutchError;
+  declare readonly key: string;
+  declare readonly context: string;
+  declare readonly etag: string;
+  declare readonly metadata: Metadata;
+  declare readonly expiresAt: string | undefined;
+  declare readonly error: HutchError;
 
   constructor(key: string, json: EntryJson, thrown: unknown) {
     this.key = key;

@@ -37,6 +37,12 @@ export interface OutgoingBody {
   readonly movedMs: number;
 }
 
+/** The time of a call. Whoever delays the call adds to `spentMs`. */
+export interface TimeLeft {
+  readonly clock: { spentMs: number };
+  readonly deadlineMs: number;
+}
+
 export interface WireRequest {
   readonly method: "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
   readonly path: string;
@@ -54,11 +60,9 @@ export interface WireRequest {
   /** It is not retried. */
   readonly isOnce?: boolean;
   /** Is called before a retry that follows an attempt with an unknown outcome. If it rejects, so does the call. */
-  readonly onUncertain?: (error: RequestError, leftMs: number) => Promise<void> | undefined;
-  /** The headers of another program's request. They are sent unchecked, also empty ones, and override all others. */
-  readonly passedHeaders?: HeaderFields;
-  /** It takes a connection of its own, on which no runtime repeats it unseen. */
-  readonly isAlone?: boolean;
+  readonly onUncertain?: (error: RequestError, time: TimeLeft) => Promise<void> | undefined;
+  /** Completes the request of each attempt, unchecked. */
+  readonly onInit?: (init: RequestInit) => void;
 }
 
 const CONTROL = /[\x00-\x08\n-\x1f\x7f]/;
@@ -165,15 +169,14 @@ function escaped(value: string | number | Uint8Array): string {
  * is refused.
  */
 export function requestInit(
-  { method, headers, body, passedHeaders, isAlone }: WireRequest,
+  { method, headers, body, onInit }: WireRequest,
   more: HeaderFields,
 ): RequestInit {
   const given: Record<string, string> = {};
   addHeaders(given, more);
   addHeaders(given, headers);
-  Object.assign(given, passedHeaders);
   const request: RequestInit = { method, headers: given, redirect: "manual" };
-  if (isAlone) request.keepalive = false;
+  onInit?.(request);
   // A view of a plain buffer; TypeScript also thinks of shared memory here.
   if (body !== undefined && !isOutgoing(body))
     request.body = body as string | Uint8Array<ArrayBuffer>;

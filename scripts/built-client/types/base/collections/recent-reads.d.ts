@@ -23,6 +23,8 @@ export declare const RECENT_RESULT_BYTES_MAX: number;
 export declare const REFRESH_SHARE: number;
 /** The size of a map into which every result fits. */
 export declare const RECENT_BYTES_MIN: number;
+/** A write drops one entry for each level in use. One more level than this clears the cache. */
+export declare const LEVELS_MAX: number;
 export interface EvictingMap<Value> {
 	get(key: string): Value | undefined;
 	set(key: string, value: Value, bytes: number): void;

@@ -14,10 +14,6 @@ export declare class RingView {
 	* rotate among the replicas.
 	*/
 	ownersOf(bucket: string, key: string, isWrite: boolean): readonly string[];
-	/**
-	* Resolves to the ids of all nodes in the ring, or to `undefined` if that has not been read again.
-	*
-	* @param isWhole reads the ring also if the layout is unchanged, for the nodes that have moved or returned
-	*/
-	refresh(isWhole?: boolean): Promise<readonly string[] | undefined>;
+	/** @param isWhole reads the ring also if the layout is unchanged, for the nodes that have moved or returned */
+	refresh(isWhole?: boolean): Promise<void>;
 }

@@ -42,8 +42,8 @@ export interface TransportCall {
 	readonly isSmall?: boolean;
 	/** The write may be retried while a node still works on its first attempt. */
 	readonly mayMove?: boolean;
-	/** No attempt can follow one that has timed out, so no time is saved for it. */
-	readonly needsAllTime?: boolean;
+	/** It ends with its first unknown outcome, so no time is saved for an attempt after a timeout. */
+	readonly isOnce?: boolean;
 	/** Whether it waits for a node until its deadline, or not at all. Default: while the outage is young. */
 	readonly awaitsNode?: boolean | undefined;
 	/** `unavailable` ends the call at once, because the caller can do with fewer replicas. */

@@ -20,6 +20,13 @@ export interface OutgoingBody {
 	/** When the last piece of it was taken, by `Platform.nowMs`. */
 	readonly movedMs: number;
 }
+/** The time of a call. Whoever delays the call adds to `spentMs`. */
+export interface TimeLeft {
+	readonly clock: {
+		spentMs: number;
+	};
+	readonly deadlineMs: number;
+}
 export interface WireRequest {
 	readonly method: "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
 	readonly path: string;
@@ -37,11 +44,9 @@ export interface WireRequest {
 	/** It is not retried. */
 	readonly isOnce?: boolean;
 	/** Is called before a retry that follows an attempt with an unknown outcome. If it rejects, so does the call. */
-	readonly onUncertain?: (error: RequestError, leftMs: number) => Promise<void> | undefined;
-	/** The headers of another program's request. They are sent unchecked, also empty ones, and override all others. */
-	readonly passedHeaders?: HeaderFields;
-	/** It takes a connection of its own, on which no runtime repeats it unseen. */
-	readonly isAlone?: boolean;
+	readonly onUncertain?: (error: RequestError, time: TimeLeft) => Promise<void> | undefined;
+	/** Completes the request of each attempt, unchecked. */
+	readonly onInit?: (init: RequestInit) => void;
 }
 /**
 * The path of a bucket. An invalid name would address another path: `b/k` a key, `..` whatever lies
@@ -62,7 +67,7 @@ export declare function addressOf(url: string, { path, query }: WireRequest): st
 * `redirect` is "manual" because Workers have no "error"; a redirect response has no `X-Node` and
 * is refused.
 */
-export declare function requestInit({ method, headers, body, passedHeaders, isAlone }: WireRequest, more: HeaderFields): RequestInit;
+export declare function requestInit({ method, headers, body, onInit }: WireRequest, more: HeaderFields): RequestInit;
 export declare function isOutgoing(body: WireRequest["body"]): body is OutgoingBody;
 /** Cloudflare has statuses of its own, from 520 to 530, for an origin that fails. 524 is its timeout. */
 export declare function standardStatus(status: number): number;
