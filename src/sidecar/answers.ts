@@ -47,7 +47,7 @@ export function ownHeaders(id: string): Record<string, string> {
   };
 }
 
-/** An unknown outcome that the caller cannot repeat safely, because it has no idempotency key that a node would recognise. */
+/** An unknown outcome that the caller cannot repeat safely, because no node would recognise the retry. */
 export class FinalUncertainty extends HutchError {
   constructor(detail: string) {
     super("write-indeterminate", detail);
