@@ -166,6 +166,8 @@ export class Sidecar {
               effect !== "other",
             );
       const answer = await new Forwarding(this.#route, incoming, effect, body).run();
+      // The caller must not send its next request on a connection that is about to end.
+      if (this.#stopping.signal.aborted) answer.headers.set("Connection", "close");
       return responseOf(
         answer.body instanceof ReadableStream ? this.#streamed(incoming, effect, answer) : answer,
       );

@@ -105,6 +105,7 @@ test(`beside ${WATCHES} watches it serves other calls, and on SIGTERM it finishe
     child.kill("SIGTERM");
     await soon("the watches end", () => counts.closed === WATCHES);
     held.resolve(undefined);
+    expect((await writing).headers.get("Connection")).toBe("close");
     expect([await (await writing).text(), await child.exited]).toEqual(["ok", 0]);
     expect(await child.stderr.text()).toContain("ring_followed");
   } finally {
