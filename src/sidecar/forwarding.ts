@@ -89,7 +89,7 @@ export class Forwarding {
       },
       onUncertain: (error, running) => this.#beforeRepeat(error, running),
     };
-    const isWrite = effect !== "read" && effect !== "touch";
+    const isWrite = effect !== "read";
     const call: TransportCall = {
       isWrite,
       owners: named ? nodes.ownersOf(named, isWrite) : namedNodeOf(incoming),
@@ -97,8 +97,9 @@ export class Forwarding {
       signal: incoming.signal,
       isSmall: named !== undefined && !isOutgoing(body),
       mayMove:
-        isKnown &&
-        mayMove(body, head.consistency, RESENT.includes(method) && !isConditional(incoming)),
+        effect === "touch" ||
+        (isKnown &&
+          mayMove(body, head.consistency, RESENT.includes(method) && !isConditional(incoming))),
       isOnce: effect === "other",
     };
     return nodes.transport
@@ -164,7 +165,8 @@ export class Forwarding {
       this.#isInCache = isRecognised === false;
       if (!isRecognised) throw error;
     }
-    this.#isUncertain = true;
+    // If a second touch finds no key, that is the result of the first one too.
+    this.#isUncertain = this.#effect !== "touch";
   }
 
   /** `undefined` if that cannot be found out. */
@@ -179,8 +181,7 @@ export class Forwarding {
   #afterFailure(thrown: unknown): NodeAnswer {
     if (!(thrown instanceof RequestError)) throw thrown;
     const [answer, refusal] = this.#refusal ?? [];
-    const isWrite = this.#effect !== "read" && this.#effect !== "touch";
-    const isUnknown = isWrite && mayBeApplied(thrown);
+    const isUnknown = this.#effect !== "read" && mayBeApplied(thrown);
     // The transport copies an error to add to its message, and changes its code if it hides an unknown outcome.
     const isOfNode =
       answer?.headers.has("X-Node") &&

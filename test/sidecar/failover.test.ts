@@ -100,6 +100,15 @@ describe("after an unknown outcome", () => {
     expect(cluster.seen).toHaveLength(2);
   });
 
+  test("a touch that only meets refusals afterwards is not said to have had no effect", async () => {
+    const cluster = new MockCluster(1);
+    const side = startSidecar(cluster.urls);
+    cluster.handler = (_, node) => (node.kill(), NEVER);
+    const init = { method: "POST", headers: { "X-Timeout": "300ms" } };
+    const [status, code] = await problemIn(await side.call("/v1/touch/b/k", init));
+    expect([status, code]).toEqual([504, "write-indeterminate"]);
+  });
+
   test("an increment is not repeated if the caller may not ask for the kind of its bucket", async () => {
     const cluster = new MockCluster(1);
     const side = startSidecar(cluster.urls);
