@@ -58,6 +58,7 @@ const QUOTA_CORES =
       : positive("quota", options.quota);
 const WARMUP_SECONDS = positive("warmup", options.warmup);
 const KEYS = Math.ceil(positive("keys", options.keys));
+const FILL_CONNECTIONS = 2;
 const SHAPE = {
   keyPrefix: paddingTo(64),
   valueBytes: 1000,
@@ -201,7 +202,9 @@ async function warmedUp(size: Size): Promise<Contestant> {
     // The preset `local` would spend a part of the quota on frequent gossip and anti-entropy.
     const cluster = await startHutchCluster(size.nodes / size.clusterCount, ["--preset", "lan"]);
     const { targets } = cluster;
-    await runThrough(cluster.load({ ...SHAPE, targets, workload: eachKeyOnce("write", keys) }));
+    const workload = eachKeyOnce("write", keys);
+    // Many new nodes on two cores would miss deadlines under the full load.
+    await runThrough(cluster.load({ ...SHAPE, connections: FILL_CONNECTIONS, targets, workload }));
     clusters.set(cluster, await routedWorkloads(cluster, keys));
   }
   const contestant = { ...size, clusters, rounds: [], idleCores: 0 };

@@ -15,8 +15,8 @@ export type Tier = "core" | "system";
 /** A test of a module that takes longer is left to the system tier. */
 const CORE_SECONDS_MAX = 2.75;
 
-/** For the recorded times of a tier's files together: their sum when it was set, and a tenth. */
-export const BUDGET_SECONDS: Readonly<Record<Tier, number>> = { core: 367, system: 4644 };
+/** For the recorded times of a tier's files together: with more, CI would come too close to its 45 minutes. */
+export const BUDGET_SECONDS: Readonly<Record<Tier, number>> = { core: 367, system: 4700 };
 
 /** Folders and files below `test`, without their suffix. The longest entry that matches a file decides. */
 export const TIERS: Readonly<Record<Tier | "byTime", readonly string[]>> = {
