@@ -104,7 +104,8 @@ export class ReadBeforeWrite {
     const halfTimeMs = (this.#node.clock.monoMs() + write.mintByMonoMs) / 2;
     const value = await this.#readQuorum(write, halfTimeMs);
     if (value === undefined) return;
-    const stored = this.#node.data.replica.read(write.place);
+    // Blind puts can be most of the load, and their coordinator nearly always has that state.
+    const stored = replacesBlindly(write) ? this.#node.data.replica.read(write.place) : undefined;
     if (stored === undefined || !equalBytes(stored.value, value)) await this.#join(write, value);
   }
 
