@@ -4,6 +4,7 @@ import { runScenario } from "../../harness/scale/scenario.ts";
 import { Handover } from "../../../src/cluster/membership/layout/handover.ts";
 import { SEEDS_ASKED_MAX } from "../../../src/cluster/membership/formation.ts";
 import { LINK_IDLE_MS, LINKS_KEPT } from "../../../src/cluster/peers/peer-client.ts";
+import { STEADY_AFTER_MS } from "../../../src/cluster/local/node/steadiness.ts";
 import { ClusterView } from "../../../src/cluster/local/view/cluster-view.ts";
 
 const NODES = LINKS_KEPT + 3;
@@ -21,6 +22,14 @@ describe(`a cluster of ${NODES} whole nodes`, () => {
 
   test("closes idle links down to those that it keeps, and reopens them on demand", () => {
     const { cluster, traffic } = measured();
+    const callAllFrom = (index: number) => {
+      const { peers, view } = cluster.clusterOf(index).local;
+      const calls = view.others.map((other) =>
+        peers.call(other, { kind: "status" }, 500, "client"),
+      );
+      return cluster.world.runUntil(Promise.all(calls));
+    };
+    cluster.present.forEach(callAllFrom);
     expect(traffic.openLinks).toBe(NODES * (NODES - 1));
     const { local } = cluster.clusterOf(0);
     measured().idle(2 * LINK_IDLE_MS + 10_000);
@@ -28,11 +37,7 @@ describe(`a cluster of ${NODES} whole nodes`, () => {
     for (const other of local.view.others) expect(local.peers.versionsOf(other)).toBeDefined();
 
     traffic.take();
-    const calls = local.view.others.map((other) =>
-      local.peers.call(other, { kind: "status" }, 500, "client"),
-    );
-    const replies = cluster.world.runUntil(Promise.all(calls));
-    expect(replies.map(({ kind }) => kind)).toEqual(calls.map(() => "status"));
+    expect(callAllFrom(0).map(({ kind }) => kind)).toEqual(local.view.others.map(() => "status"));
     expect(traffic.take().kinds.get("handshake")).toBe(NODES - 1 - LINKS_KEPT);
   });
 
@@ -70,7 +75,11 @@ describe(`a cluster of ${NODES} whole nodes`, () => {
   });
 
   test("needs two requests between nodes for a PUT, and one for a GET", () => {
-    expect(measured().requests("PUT", 20).kinds.get("merge")).toBe(40);
+    // The first writes create the bucket, and a coordinator reads first until the cluster is steady again.
+    measured().requests("PUT", 20);
+    measured().idle(3 * STEADY_AFTER_MS);
+    const { kinds } = measured().requests("PUT", 20);
+    expect([kinds.get("merge"), kinds.get("read")]).toEqual([40, undefined]);
     expect(measured().requests("GET", 20).kinds.get("read")).toBe(20);
   });
 
