@@ -66,12 +66,11 @@ export const TRIMMING: readonly PlantedBug[] = [
       replace: "true",
     },
   ),
-  bug(
-    "linked-value-trimmed",
-    "A value is trimmed although a linked cluster may not merge its tombstone.",
-    "inALinkedBucket",
-    { file: TRIMMER, find: "isLinked(place) ||", replace: "" },
-  ),
+  bug("linked-value-not-trimmed", "A linked bucket keeps its expired payloads.", "acrossACutLink", {
+    file: TRIMMER,
+    find: "if (stored === undefined) return 0;",
+    replace: "if (stored === undefined || place.bucket.properties.links.length > 0) return 0;",
+  }),
   bug(
     "trimming-drops-the-mark",
     "The tombstone of a strong key forgets its idempotency keys.",

@@ -1,7 +1,9 @@
-/** Scenarios in which expired values are trimmed. `gc-delay` is an hour, so no tombstone is collected in them. */
+/** Scenarios in which expired values are trimmed. Without a link, `gc-delay` is too long for any collection. */
 import { EXPIRIES } from "../../../src/cluster/local/keyspace/expiry-index.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { contentsOf } from "../../../src/simulator/contents.ts";
+import { LinkedClusters, SHOP } from "../../support/linked-clusters.ts";
+import { listen } from "../../support/listen.ts";
 import { MIB, NOTICE_MS, OutageCluster } from "../../support/outage-cluster.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
@@ -9,6 +11,15 @@ export const PAGE = "expired ".repeat(300);
 export const LIVE = "lasting ".repeat(300);
 export const KINDS = ["plain", "latest", "strong"];
 export const FLAGS = { gcDelayMs: "1h", hintTtlMs: "30m", hintWindowMs: "30m" };
+/** The link is cut for longer than this `gc-delay`. */
+const LINKED_FLAGS = {
+  requestTimeoutMaxMs: "2s",
+  hintTtlMs: "3s",
+  driftMaxMs: "1s",
+  gcDelayMs: "7s",
+  linkTimeoutMs: "1s",
+  linkCheckMs: "1s",
+};
 const SHORT = { "X-TTL": "2" };
 /** The TTL, drift-max, and a few looks. */
 export const TRIMMED_MS = 7000;
@@ -34,8 +45,8 @@ export function copiesOf(cluster: SimCluster, text = PAGE, nodes = cluster.prese
   return count;
 }
 
-function start(seed: number, nodes = 3, isLinked = false): OutageCluster {
-  return new OutageCluster("trimming", nodes, { seed, isLinked, flags: FLAGS });
+function start(seed: number, nodes = 3): OutageCluster {
+  return new OutageCluster("trimming", nodes, { seed, flags: FLAGS });
 }
 
 function putPage(run: OutageCluster, node: number, place: string, headers = {}) {
@@ -127,30 +138,86 @@ function besideConcurrentWrites(seed: number): void {
   check(run.request(1, "GET", "plain/k", {}).text.includes(LIVE), "a live sibling was lost");
 }
 
+function bootWithStep(cluster: SimCluster, stepMs: number): void {
+  cluster.powerLoss(0);
+  cluster.machines[0]!.clock.step(stepMs);
+  cluster.restart(0);
+  cluster.world.run(20_000);
+}
+
 /** No other node can contradict the clock of a single node. */
 function withAClockAhead(seed: number): void {
   const cluster = new SimCluster(`trimming/${seed}`, {
     nodes: 1,
     flags: { gcDelayMs: "1d" },
   }).form();
-  const bootWith = (stepMs: number): void => {
-    cluster.powerLoss(0);
-    cluster.machines[0]!.clock.step(stepMs);
-    cluster.restart(0);
-    cluster.world.run(20_000);
-  };
   cluster.request(0, "/v1/kv/plain/k", { method: "PUT", headers: { "X-TTL": "10m" }, body: LIVE });
-  bootWith(7_200_000);
+  bootWithStep(cluster, 7_200_000);
   check(cluster.request(0, "/v1/kv/plain/k").status === 404, "the node ignored its wrong clock");
-  bootWith(-7_200_000);
+  bootWithStep(cluster, -7_200_000);
   check(cluster.request(0, "/v1/kv/plain/k").text === LIVE, "a wrong clock destroyed a live value");
 }
 
-function inALinkedBucket(seed: number): void {
-  const run = start(seed, 3, true);
-  putPage(run, 0, `${run.available.at(-1)}/k`);
-  run.cluster.world.run(TRIMMED_MS);
-  check(copiesOf(run.cluster) === 3, "a value of a linked bucket was trimmed");
+/** The expiries that a watch of the linked bucket reports from now on. */
+function expiriesAt(side: SimCluster): string[] {
+  const keys: string[] = [];
+  const follow = async (): Promise<void> => {
+    const init = { headers: { Accept: "application/x-ndjson" } };
+    for await (const text of listen(side, 0, `/v1/watch/${SHOP}`, init))
+      for (const line of text.trim().split("\n")) {
+        const { key, expired } = JSON.parse(line) as { key: string; expired?: true };
+        if (expired) keys.push(key);
+      }
+  };
+  void follow();
+  return keys;
+}
+
+/** The far cluster restarts before the expiry, so it loses its payloads only by the merge, as one of 0.12.0 does. */
+function acrossACutLink(seed: number): void {
+  const both = new LinkedClusters(`trimming/${seed}`, ["eu", "us"], LINKED_FLAGS);
+  const [near, far] = both.link({ expiryEvents: true }).sides as [SimCluster, SimCluster];
+  const ttl = { "X-TTL": "30" };
+  for (const key of ["shared", "raced"]) both.put(near, key, PAGE, ttl);
+  both.put(near, "touched", LIVE, ttl);
+  both.world.run(2000);
+  const heal = both.cut();
+  both.put(near, "unsent", PAGE, ttl);
+  both.put(far, "raced", LIVE);
+  far.request(0, `/v1/touch/${SHOP}/touched`, { method: "POST", headers: { "X-TTL": "1h" } });
+  both.world.run(25_000);
+  for (const node of far.present) far.crash(node);
+  for (const node of far.present) far.restart(node);
+  far.quiesce();
+  const expiries = expiriesAt(far);
+  both.world.run(TRIMMED_MS + 3000);
+  check(copiesOf(near) + copiesOf(near, LIVE) === 0, "a linked bucket kept an expired payload");
+  check(copiesOf(far) > 0, "the far cluster has trimmed by itself");
+  heal();
+  far.waitFor("the trimmed records cross the link", () => copiesOf(far) === 0, 10_000);
+  near.waitFor("the live values cross the link", () => copiesOf(near, LIVE) === 6, 10_000);
+  // Collection needs equal records on all replicas of both clusters.
+  const isCollected = (side: SimCluster): boolean =>
+    side.present.every((node) => contentsOf(side, node).records.size === 2);
+  near.waitFor("the trimmed records are collected", () => both.sides.every(isCollected), 60_000);
+  for (const side of both.sides)
+    for (const key of ["raced", "touched"])
+      check(both.get(side, key).text === LIVE, `the live value of "${key}" was lost`);
+  check(expiries.toSorted().join() === "shared,unsent", `the expiries were ${expiries.join()}`);
+}
+
+/** The link is refused while the clocks differ, and would deliver the tombstone afterwards. */
+function withALinkedClockAhead(seed: number): void {
+  const both = new LinkedClusters(`trimming/${seed}`, ["eu", "us"], { gcDelayMs: "1d" }, 1).link();
+  const [near, far] = both.sides as [SimCluster, SimCluster];
+  both.put(far, "k", LIVE, { "X-TTL": "10m", "X-Consistency": "EACH_QUORUM" });
+  bootWithStep(near, 7_200_000);
+  check(both.get(near, "k").status === 404, "the node ignored its wrong clock");
+  bootWithStep(near, -7_200_000);
+  for (const side of both.sides) {
+    both.waitFor(side, ["up"]);
+    check(both.get(side, "k").text === LIVE, "a wrong clock destroyed a live value");
+  }
 }
 
 function ofStrongAndLargeValues(seed: number): void {
@@ -188,7 +255,8 @@ export const TRIMMING_SCENARIOS = [
   afterARestart,
   besideConcurrentWrites,
   withAClockAhead,
-  inALinkedBucket,
+  acrossACutLink,
+  withALinkedClockAhead,
 ];
 
 export const NAMED_SCENES: Scenes = {

@@ -19,7 +19,6 @@ import { moveReminder } from "../../local/keyspace/expiry-index.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
-import { isLinked } from "./collect-answers.ts";
 import type { QuietMark } from "./quiet-mark.ts";
 
 type NodeParts = NodeWith<"store" | "buckets" | "cluster" | "data">;
@@ -40,8 +39,7 @@ export class Trimmer {
     const node = this.#node;
     const hinted = hintedKeyIn(key);
     const place = node.buckets.locate(hinted ?? key);
-    // A linked cluster may run a version that does not merge such a tombstone.
-    if (isLinked(place) || (hinted === undefined && !node.cluster.isOwner(place))) return 0;
+    if (hinted === undefined && !node.cluster.isOwner(place)) return 0;
     const stored = hinted === undefined ? node.data.replica.read(place) : node.store.get(key);
     if (stored === undefined) return 0;
     const bytes = hinted === undefined ? stored.value : decodeHint(stored.value).record;
