@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import manifest from "../package.json" with { type: "json" };
 import { PLAIN, buildPlain, isPlainCurrent } from "../scripts/builds/build-plain.ts";
 import { isUiCurrent } from "../scripts/builds/build-ui.ts";
@@ -103,6 +103,20 @@ describe("tidy", () => {
 
   test("no file reaches itself through its imports", () => {
     expectNone(circles(source));
+  });
+
+  test("the schemas that only the OpenAPI document needs are loaded with it, and not at a start", () => {
+    const lazy =
+      /\/(openapi(-operations)?|(admin|key)-schemas|live-api|reports|scaling|findings|recovery-points|restore-report)\.ts$/;
+    const isLazy = (path: string): boolean =>
+      /^src\/(administration|http|http\/api)$/.test(dirname(path)) && lazy.test(path);
+    const loadedBy = ({ path, uncommented }: SourceText): string[] =>
+      [...uncommented.matchAll(/^(?:import|export) (?!type )[^;]*? from "(\.[^"]+)"/gm)]
+        .map(([, specifier]) => join(dirname(path), specifier!))
+        .filter(isLazy)
+        .map((target) => `${path}: import only types from ${target}`);
+    expect(source.flatMap(loadedBy)).not.toEqual([]);
+    expectNone(source.filter(({ path }) => !isLazy(path)).flatMap(loadedBy));
   });
 
   test("simulated code does not name the real world, nor the backup engine the terminal", () => {

@@ -6,13 +6,13 @@ import type {
   BucketSize,
   CacheReport,
   ClusterSummary,
-  HeldForNode,
+  HintList,
+  KeptSnapshot,
   LayoutSummary,
   LinkSummary,
   NodeSummary,
   RepairSummary,
   RingSummary,
-  SnapshotSummary,
   TransferSummary,
 } from "./reports.ts";
 import type { FindingsReport } from "./findings.ts";
@@ -27,9 +27,7 @@ export type ListedBucket = BucketProperties & {
   readonly size?: BucketSize;
 };
 
-/** Times are RFC 3339 strings. */
-export type HeldForNodeJson = Omit<HeldForNode, "oldestMs"> & { readonly oldest: string };
-export type KeptSnapshot = Omit<SnapshotSummary, "createdMs"> & { readonly created: string | null };
+export type HeldForNodeJson = HintList["targets"][number];
 
 export interface Answers {
   readonly "/v1/cluster": ClusterSummary;
@@ -39,10 +37,7 @@ export interface Answers {
   readonly "/v1/cluster/ring": RingSummary;
   readonly "/v1/cluster/scale": ScaleSummary;
   readonly "/v1/cluster/transfer": TransferSummary;
-  readonly "/v1/admin/hints": {
-    readonly targets: readonly HeldForNodeJson[];
-    readonly uncounted?: readonly string[];
-  };
+  readonly "/v1/admin/hints": HintList;
   readonly "/v1/admin/repair": RepairSummary;
   readonly "/v1/admin/snapshots": { readonly snapshots: readonly KeptSnapshot[] };
   readonly "/v1/buckets": { readonly buckets: readonly ListedBucket[] };

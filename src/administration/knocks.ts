@@ -1,4 +1,5 @@
 /** What a node finds at the addresses of its seeds and of the members that are down. */
+import type { Fact, NodeFacts } from "./node-reports.ts";
 
 /**
  *   silent          nothing that speaks the peer protocol has responded in time
@@ -33,21 +34,12 @@ export type KnockOutcome =
   | "other-port"
   | "hangs-up";
 
-export interface KnockResult {
-  readonly address: string;
-  /** The member that is expected at the address; absent for a seed. */
-  readonly member?: { readonly id: string; readonly name: string };
-  readonly outcome: KnockOutcome;
-  /** The id of the node of this cluster that has responded. */
-  readonly responderId?: string;
-}
+/** `member` is expected at the address, and is absent for a seed. `responderId` is of a node of this cluster. */
+export type KnockResult = Fact<"knocks">[number] & { readonly outcome: KnockOutcome };
 
-export interface KnockFacts {
+export interface KnockFacts extends Pick<NodeFacts, "expectedBy"> {
   readonly knocks: KnockResult[];
-  /** The seeds besides the node's own address. */
-  readonly seedCount: number;
-  /** The address of a node of another cluster, which has a member with this node's name and address. */
-  readonly expectedBy?: string;
+  readonly seedCount: Fact<"seedCount">;
 }
 
 /** How a node that is a cluster of its own joins another one with its keys. The start, the log and a finding say it. */

@@ -1,11 +1,14 @@
 /** What the nodes and `hutch snapshot save --incremental` exchange (docs/decisions/backups.md#recovery-points). */
+import { z } from "zod";
+import { INTEGER, type ReportOf, TEXT } from "./report-parts.ts";
 
-export interface PointMarker {
+export const POINT_MARKER = z.object({
   /** Opaque: each node's position in its change feed at the previous point, and at this one. */
-  readonly marker: string;
+  marker: TEXT,
   /** For this long, another point can continue from the marker. */
-  readonly lifetimeMs: number;
-}
+  lifetimeMs: INTEGER,
+});
+export type PointMarker = ReportOf<typeof POINT_MARKER>;
 
 /** The first line of a page of changed keys. One line of an export follows for each counted key. */
 export interface ChangedPageHead {

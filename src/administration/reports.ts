@@ -1,11 +1,26 @@
 /**
- * The types of administration: the reports that operators get about a cluster, and the changes that they may request.
- * Nodes are identified by their configured names.
+ * The reports that operators get about a cluster, and the changes that they may request. Nodes are identified by their
+ * configured names.
  *
- * As with `operation.ts`, the REST API and the cluster share this file, and neither imports the other. The JSON objects
- * in docs/rest.md have the same members as these types.
+ * As with `operation.ts`, the REST API and the cluster share this file, and neither imports the other. They import only
+ * its types (`report-parts.ts`).
  */
+import { z } from "zod";
 import type { RestCode } from "../base/errors.ts";
+import { ESTIMATE } from "./node-reports.ts";
+import { RepairTotals } from "./repair-totals.ts";
+import {
+  BOOLEAN,
+  INTEGER,
+  NUMBER,
+  type ReportOf,
+  TEXT,
+  TEXTS,
+  TIME,
+  TRUE,
+  countsLike,
+  openEnum,
+} from "./report-parts.ts";
 
 /** A request that another node has admitted, in the form in which that node received it. */
 export interface PassedRequest {
@@ -27,183 +42,194 @@ export interface PassedHeader {
   readonly value: string;
 }
 
-/**
- * An `export` has the keys of all buckets (`hutch snapshot save`), a `snapshot` has the files of the nodes, and a
- * `point` is a recovery point.
- */
-export const BACKUP_KINDS = ["export", "snapshot", "point"] as const;
-export type BackupKind = (typeof BACKUP_KINDS)[number];
+export const KEPT_SNAPSHOT = z.object({
+  name: TEXT,
+  created: TIME.nullable(),
+  tables: INTEGER,
+  bytes: INTEGER,
+});
+export type KeptSnapshot = ReportOf<typeof KEPT_SNAPSHOT>;
 
-export interface SnapshotSummary {
-  readonly name: string;
+export interface SnapshotSummary extends Omit<KeptSnapshot, "created"> {
   /** Unix ms; 0 if the time is no longer readable. */
   readonly createdMs: number;
-  readonly tables: number;
-  readonly bytes: number;
 }
 
-export interface ClusterSummary {
-  readonly name: string;
-  readonly id: string;
-  readonly layoutVersion: number;
-  readonly q: number;
-  readonly n: number;
-  readonly nodes: { readonly up: number; readonly suspect: number; readonly down: number };
-  readonly partitions: { readonly serving: number; readonly syncing: number };
-  /** The reason why the responding node currently rejects writes (HTTP 507); absent if it accepts them. */
-  readonly closedToWrites?: string;
-}
+export const CLUSTER = z.object({
+  name: TEXT,
+  id: TEXT,
+  layoutVersion: INTEGER,
+  q: INTEGER.describe("The number of partitions."),
+  n: INTEGER.describe("The replication factor."),
+  nodes: z.object({ up: INTEGER, suspect: INTEGER, down: INTEGER }),
+  partitions: z.object({ serving: INTEGER, syncing: INTEGER }),
+  closedToWrites: TEXT.exactOptional().describe("The reason why this node refuses writes."),
+});
+export type ClusterSummary = ReportOf<typeof CLUSTER>;
 
 /** The link of a bucket to another cluster, as one node sees it. */
-export interface LinkSummary {
-  readonly bucket: string;
+export const LINK = z.object({
+  bucket: TEXT,
   /** The name of the cluster, or its addresses until the first contact. */
-  readonly cluster: string;
+  cluster: TEXT,
   /** Absent until the first contact. */
-  readonly clusterId?: string;
-  /** The names or ids of the clusters that are linked to only one end of this link; absent if there are none. */
-  readonly unpaired?: readonly string[];
-  readonly addresses: readonly string[];
+  clusterId: TEXT.exactOptional(),
+  unpaired: TEXTS.exactOptional().describe(
+    "The clusters that are linked to only one end of this link.",
+  ),
+  addresses: TEXTS,
   /**
    * `waiting`: the other cluster does not name this one. `copying`: the first check has not finished. `incomplete`: the
    * link is up, but the other cluster rejects some keys.
    */
-  readonly state: "waiting" | "copying" | "up" | "incomplete" | "down" | "refused" | "restored";
+  state: z.enum(["waiting", "copying", "up", "incomplete", "down", "refused", "restored"]),
   /** A description of the problem; "" if there is none. */
-  readonly why: string;
+  why: TEXT,
   /** The age of the oldest local write that the other cluster may lack; 0 if it lacks none. */
-  readonly lagSeconds: number;
+  lagSeconds: NUMBER,
   /** The time since a check last found all of this node's keys in the other cluster; null for never. */
-  readonly checkedSeconds: number | null;
+  checkedSeconds: NUMBER.nullable(),
   /** The number of states that the other cluster rejects permanently. */
-  readonly refused: number;
-}
+  refused: INTEGER,
+});
+export type LinkSummary = ReportOf<typeof LINK>;
+
+export const ZONE = z.object({ dc: TEXT, rack: TEXT, host: TEXT });
+export type Zone = ReportOf<typeof ZONE>;
 
 /** All members but the first are absent for a healthy node. */
-export interface NodeStrain {
-  /** The disk space that compaction can free, as an estimate. Absent for a silent node. */
-  readonly deadBytes?: number;
+const NODE_STRAIN = z.object({
+  /** Absent for a silent node. */
+  deadBytes: NUMBER.exactOptional().describe(
+    "The disk space that compaction can free, as an estimate.",
+  ),
   /** The node stands aside: other replicas coordinate its writes and lead its strong keys. */
-  readonly slow?: true;
+  slow: TRUE.exactOptional(),
   /** The queueing delay of a slow node; absent if it does not respond, or has just recovered. */
-  readonly delayMs?: number;
+  delayMs: NUMBER.exactOptional(),
   /** Requests that its admission control has refused. */
-  readonly refusedLastMinute?: number;
-}
+  refusedLastMinute: NUMBER.exactOptional(),
+});
+export type NodeStrain = ReportOf<typeof NODE_STRAIN>;
 
-/** The round trips of a link's recent calls. */
-export interface LinkTimes {
-  /** The shortest one. */
-  readonly distanceMs: number;
-  /** The longest one of a typical second, which packet loss raises. */
-  readonly tailMs: number;
-}
+/** The shortest round trip of a link's recent calls, and the longest of a typical second, which packet loss raises. */
+const LINK_TIMES = z.object({ distanceMs: NUMBER, tailMs: NUMBER });
+export type LinkTimes = ReportOf<typeof LINK_TIMES>;
 
-export interface NodeSummary extends NodeStrain {
-  /** The link from the reporting node, while it is in use. */
-  readonly link?: LinkTimes;
+export const NODE = z.object({
+  id: TEXT,
+  address: TEXT,
+  peerAddress: TEXT,
+  zone: ZONE,
+  weight: NUMBER,
+  state: z.enum(["up", "syncing", "suspect", "down", "leaving", "left"]),
+  phi: NUMBER.describe("The suspicion level of the failure detector."),
+  incarnation: INTEGER,
+  partitions: INTEGER,
+  keys: NUMBER.describe("The number of live keys; an estimate for a large store."),
+  bytes: NUMBER,
+  hintsFor: INTEGER,
+  uncounted: TRUE.exactOptional().describe(
+    "The node did not respond. Its figures are old, and the sums lack its hints.",
+  ),
+  link: LINK_TIMES.exactOptional().describe(
+    "The round trips from the reporting node, while that link is in use.",
+  ),
   /** Present if the reporting node knows that the node stands aside for its network. */
-  readonly network?: "far" | "lossy";
-  readonly id: string;
-  readonly address: string;
-  readonly peerAddress: string;
-  readonly zone: Zone;
-  readonly weight: number;
-  readonly state: "up" | "syncing" | "suspect" | "down" | "leaving" | "left";
-  readonly phi: number;
-  readonly incarnation: number;
-  readonly partitions: number;
-  /** The number of live keys. For a large store, it is an estimate with two significant digits. */
-  readonly keys: number;
-  readonly bytes: number;
-  readonly hintsFor: number;
-  /** The node did not respond: its figures are its last known ones, and no `hintsFor` includes the hints it holds. */
-  readonly uncounted?: true;
-}
+  network: z.enum(["far", "lossy"]).exactOptional(),
+  ...NODE_STRAIN.shape,
+});
+export type NodeSummary = ReportOf<typeof NODE>;
 
-export interface HeldForNode {
-  readonly node: string;
-  readonly count: number;
-  readonly bytes: number;
+export const HINT_LIST = z.object({
+  targets: z.array(z.object({ node: TEXT, count: INTEGER, bytes: INTEGER, oldest: TIME })),
+  uncounted: TEXTS.exactOptional().describe(
+    "The nodes that did not respond, and may hold more hints.",
+  ),
+});
+export type HintList = ReportOf<typeof HINT_LIST>;
+
+export interface HeldForNode extends Omit<HintList["targets"][number], "oldest"> {
   /** Unix ms. */
   readonly oldestMs: number;
 }
 
 /** The contents of a cache on all nodes together. The counts start when the bucket became this cache. */
-export interface CacheSummary {
-  readonly bucket: string;
-  readonly policy: string;
-  readonly keys: number;
+export const CACHE = z.object({
+  bucket: TEXT,
+  policy: TEXT,
+  keys: INTEGER,
   /** The bytes in use, out of `roomBytes`. */
-  readonly bytes: number;
-  readonly roomBytes: number;
+  bytes: INTEGER,
+  roomBytes: INTEGER,
   /** Reads that found their key. */
-  readonly hits: number;
-  readonly misses: number;
+  hits: INTEGER,
+  misses: INTEGER,
   /** Keys that were evicted before they expired. */
-  readonly evictions: number;
-}
+  evictions: INTEGER,
+});
+export type CacheSummary = ReportOf<typeof CACHE>;
 
-export interface CacheReport {
-  readonly caches: readonly CacheSummary[];
-  /** Nodes that did not respond, and are missing from the sums. */
-  readonly silent: readonly string[];
-}
+export const CACHE_LIST = z.object({
+  caches: z.array(CACHE),
+  silent: TEXTS.describe("The nodes that did not respond."),
+});
+export type CacheReport = ReportOf<typeof CACHE_LIST>;
+
+const RING_PARTITION = z.object({
+  partition: INTEGER,
+  owners: TEXTS,
+  state: TEXT,
+  /** The owners that a layout change has added, and that reads do not use yet. Absent if there are none. */
+  receiving: TEXTS.exactOptional(),
+});
+export type RingPartition = ReportOf<typeof RING_PARTITION>;
 
 /** The replicas of all partitions. */
-export interface RingSummary {
-  readonly layoutVersion: number;
-  readonly q: number;
-  readonly partitions: readonly RingPartition[];
-}
+export const RING = z.object({
+  layoutVersion: INTEGER,
+  q: INTEGER,
+  partitions: z.array(RING_PARTITION),
+});
+export type RingSummary = ReportOf<typeof RING>;
 
 /** The ring for routing: a few bytes for each replica, and no figure that other nodes have to be asked for. */
-export interface CompactRing {
-  readonly layoutVersion: number;
-  readonly q: number;
-  readonly n: number;
+export const COMPACT_RING = z.object({
+  layoutVersion: INTEGER,
+  q: INTEGER,
+  n: INTEGER,
   /** The members of the layout. */
-  readonly nodes: readonly Pick<NodeSummary, "id" | "address" | "state" | "partitions">[];
-  /** Indexes into `nodes`: the `n` replicas of partition 0, then those of partition 1, and so on. */
-  readonly replicas: readonly number[];
-}
+  nodes: z.array(
+    z.object({
+      id: TEXT,
+      address: TEXT,
+      state: openEnum<NodeSummary["state"]>(),
+      partitions: INTEGER,
+    }),
+  ),
+  replicas: z.array(INTEGER).describe("Indexes into `nodes`, `n` for each partition."),
+});
+export type CompactRing = ReportOf<typeof COMPACT_RING>;
 
 /** The preference list of one key. */
-export interface KeyRoute {
-  readonly partition: number;
-  readonly owners: readonly string[];
-  readonly fallbacks: readonly string[];
-}
-
-export interface RingPartition {
-  readonly partition: number;
-  readonly owners: readonly string[];
-  readonly state: string;
-  /** The owners that a layout change has added, and that reads do not use yet. Absent if there are none. */
-  readonly receiving?: readonly string[];
-}
+export const KEY_ROUTE = z.object({ partition: INTEGER, owners: TEXTS, fallbacks: TEXTS });
+export type KeyRoute = ReportOf<typeof KEY_ROUTE>;
 
 /** A long-running maintenance job that an operator starts on one node. */
 export type UpkeepKind = "repair" | "flush" | "compact" | "scrub" | "drain";
 
-export interface Job {
-  readonly id: string;
-  readonly kind: UpkeepKind | NodeChange["action"] | "layout" | "snapshot";
-  readonly state: "running" | "done" | "failed";
-  /** 0..1. */
-  readonly progress: number;
-  readonly detail: string;
-}
+export const JOB = z.object({
+  id: TEXT,
+  kind: openEnum<UpkeepKind | NodeChange["action"] | "layout" | "snapshot">(),
+  state: z.enum(["running", "done", "failed"]),
+  progress: NUMBER.describe("From 0 to 1."),
+  detail: TEXT,
+});
+export type Job = ReportOf<typeof JOB>;
 
 export interface ChangeOptions {
   /** Applies the change even if it would be refused as unsafe. */
   readonly isForced: boolean;
-}
-
-export interface Zone {
-  readonly dc: string;
-  readonly rack: string;
-  readonly host: string;
 }
 
 /** One staged change; `id` is a name or 16 hex digits. */
@@ -223,195 +249,189 @@ export interface NodeChange {
   readonly with?: string | undefined;
 }
 
-export interface LayoutSummary {
-  readonly version: number;
-  /** The number of partitions. */
-  readonly q: number;
-  /** The replication factor. */
-  readonly n: number;
-  readonly nodes: readonly LayoutNode[];
-  readonly staged: readonly StagedChange[];
-  /** Layout versions that exist with two different contents. */
-  readonly conflicts: readonly Readonly<Record<string, unknown>>[];
-  /** The progress of the current layout change; `null` if there is none. */
-  readonly change: ChangeSummary | null;
-  readonly spread: SpreadSummary;
-  /** The effect of the staged changes; present only if changes are staged. */
-  readonly preview?: PreviewSummary;
-  /** The members that a layout change has passed over, and that have not caught up yet. Absent if there are none. */
-  readonly passedOver?: readonly string[];
-}
-
-export interface LayoutNode {
-  readonly id: string;
-  readonly zone: Zone;
-  readonly weight: number;
-  readonly partitions: number;
-}
-
-export interface StagedChange {
-  readonly id: string;
+export const STAGED_CHANGE = z.object({
+  id: TEXT,
   /** `unknown`: a newer version of hutch has staged the change. */
-  readonly action: "join" | "leave" | "remove" | "update" | "unknown";
-  readonly weight?: number;
-  readonly zone?: Zone;
+  action: z.enum(["join", "leave", "remove", "update", "unknown"]),
+  weight: NUMBER.exactOptional(),
+  zone: ZONE.exactOptional(),
   /** The node whose place the joining one takes. */
-  readonly replaces?: string;
-}
+  replaces: TEXT.exactOptional(),
+});
+export type StagedChange = ReportOf<typeof STAGED_CHANGE>;
 
-export interface ChangeSummary {
+export const LAYOUT_CHANGE = z.object({
   /** The version to which the nodes are moving. */
-  readonly version: number;
+  version: INTEGER,
   /** The version that reads still use. */
-  readonly readVersion: number;
-  readonly nodes: number;
+  readVersion: INTEGER,
+  nodes: INTEGER,
   /** The number of nodes that have no operation in flight that ignores the version. */
-  readonly acknowledged: number;
+  acknowledged: INTEGER,
   /** The number of nodes that have handed over all their data. */
-  readonly synced: number;
+  synced: INTEGER,
   /** The partition replicas that the responding node has handed over. */
-  readonly transfers: { readonly done: number; readonly total: number };
-  readonly bytesSent: number;
+  transfers: z.object({ done: INTEGER, total: INTEGER }),
+  bytesSent: INTEGER,
   /** Nodes that are not up and hold the change back. */
-  readonly waitingFor: readonly string[];
-}
-
-export interface Progress {
-  readonly done: number;
-  readonly total: number;
-  /** The recent rise of `done`. */
-  readonly perSecond: number;
-}
-
-export interface Estimate extends Progress {
-  readonly secondsLeft?: number | undefined;
-}
-
-export interface TransferSummary {
-  /** The partitions of which a replica is down, catching up or being rebuilt. */
-  readonly incompletePartitions: number;
-  /** Present during a layout change. */
-  readonly handover?: {
-    readonly bytes: Estimate;
-    readonly exchanges: Estimate;
-    /** The lowest limit of any node; 0 for none. */
-    readonly limitBytesPerSecond: number;
-  };
-  readonly catchUps: readonly (Estimate & { readonly node: string })[];
-  /** The running nodes whose progress is missing, because they did not respond. */
-  readonly uncounted: readonly string[];
-}
+  waitingFor: TEXTS,
+});
+export type ChangeSummary = ReportOf<typeof LAYOUT_CHANGE>;
 
 /** The number of data centres, racks and hosts that the replicas of a partition span. */
-export interface SpreadCounts {
-  readonly dcs: number;
-  readonly racks: number;
-  readonly hosts: number;
-}
+const SPREAD_COUNTS = z.object({ dcs: INTEGER, racks: INTEGER, hosts: INTEGER });
+export type SpreadCounts = ReportOf<typeof SPREAD_COUNTS>;
 
-export interface SpreadSummary {
-  /** The widest spread that these nodes allow. */
-  readonly widest: SpreadCounts;
-  /** The spread of the worst partition, for each level. */
-  readonly least: SpreadCounts;
-  /** Partitions whose spread is below the widest one. */
-  readonly below: readonly number[];
-  /** The effect of losing each data centre; absent if there is only one. */
-  readonly without?: readonly DcLoss[];
-}
-
-export interface DcLoss {
-  readonly dc: string;
+const DC_LOSS = z.object({
+  dc: TEXT,
   /** The number of remaining replicas of the worst partition. */
-  readonly copies: number;
+  copies: INTEGER,
   /** The fraction of partitions that keep a quorum, 0..1. */
-  readonly quorums: number;
-}
+  quorums: NUMBER,
+});
+export type DcLoss = ReportOf<typeof DC_LOSS>;
 
-export interface PreviewSummary {
-  /** Drawbacks of the layout that do not prevent it. Absent if there are none. */
-  readonly warnings?: readonly string[];
-  /** The version to apply. */
-  readonly version: number;
+export const SPREAD = z.object({
+  /** The widest spread that these nodes allow. */
+  widest: SPREAD_COUNTS,
+  /** The spread of the worst partition, for each level. */
+  least: SPREAD_COUNTS,
+  /** Partitions whose spread is below the widest one. */
+  below: z.array(INTEGER),
+  /** The effect of losing each data centre; absent if there is only one. */
+  without: z.array(DC_LOSS).exactOptional(),
+});
+export type SpreadSummary = ReportOf<typeof SPREAD>;
+
+const OBJECTION = z.object({ code: openEnum<RestCode>(), detail: TEXT });
+export type Objection = ReportOf<typeof OBJECTION>;
+
+export const LAYOUT_PREVIEW = z.object({
+  version: INTEGER.describe("The version to apply."),
+  warnings: TEXTS.exactOptional().describe("Drawbacks that do not prevent the change."),
   /** The number of partition replicas that move, and an estimate of their bytes. */
-  readonly moves: { readonly partitions: number; readonly bytes: number };
-  readonly nodes: readonly {
-    readonly id: string;
-    readonly before: number;
-    readonly after: number;
-    readonly incoming: number;
-    readonly outgoing: number;
-    readonly bytesIn: number;
-  }[];
-  readonly spread: { readonly before: SpreadSummary; readonly after: SpreadSummary };
+  moves: z.object({ partitions: INTEGER, bytes: NUMBER }),
+  nodes: z.array(
+    z.object({
+      id: TEXT,
+      before: INTEGER,
+      after: INTEGER,
+      incoming: INTEGER,
+      outgoing: INTEGER,
+      bytesIn: NUMBER,
+    }),
+  ),
+  spread: z.object({ before: SPREAD, after: SPREAD }),
   /** The reasons why the change would be refused unless it is forced. */
-  readonly objections: readonly Objection[];
-}
+  objections: z.array(OBJECTION),
+});
+export type PreviewSummary = ReportOf<typeof LAYOUT_PREVIEW>;
 
-export interface Objection {
-  readonly code: RestCode;
-  readonly detail: string;
-}
+const LAYOUT_NODE = z.object({ id: TEXT, zone: ZONE, weight: NUMBER, partitions: INTEGER });
+export type LayoutNode = ReportOf<typeof LAYOUT_NODE>;
+
+export const LAYOUT = z.object({
+  version: INTEGER,
+  /** The number of partitions. */
+  q: INTEGER,
+  /** The replication factor. */
+  n: INTEGER,
+  nodes: z.array(LAYOUT_NODE),
+  staged: z.array(STAGED_CHANGE),
+  /** Layout versions that exist with two different contents. */
+  conflicts: z.array(z.object({ version: INTEGER, contents: z.array(z.unknown()) })),
+  /** The progress of the current layout change; `null` if there is none. */
+  change: LAYOUT_CHANGE.nullable(),
+  spread: SPREAD,
+  /** The effect of the staged changes; present only if changes are staged. */
+  preview: LAYOUT_PREVIEW.exactOptional(),
+  /** The members that a layout change has passed over, and that have not caught up yet. Absent if there are none. */
+  passedOver: TEXTS.exactOptional(),
+});
+export type LayoutSummary = ReportOf<typeof LAYOUT>;
+
+export type Estimate = ReportOf<typeof ESTIMATE>;
+export type Progress = Omit<Estimate, "secondsLeft">;
+
+export const TRANSFER = z.object({
+  /** The partitions of which a replica is down, catching up or being rebuilt. */
+  incompletePartitions: INTEGER,
+  /** Present during a layout change. The limit is the lowest of any node; 0 for none. */
+  handover: z
+    .object({ bytes: ESTIMATE, exchanges: ESTIMATE, limitBytesPerSecond: INTEGER })
+    .exactOptional(),
+  catchUps: z
+    .array(z.object({ node: TEXT, ...ESTIMATE.shape }))
+    .describe("The progress is counted in Merkle trees."),
+  uncounted: TEXTS.describe("The running nodes whose progress is missing."),
+});
+export type TransferSummary = ReportOf<typeof TRANSFER>;
+
+export const TRANSFER_LIMIT = z.object({
+  bytesPerSecond: INTEGER,
+  applied: TEXTS.describe("These nodes keep the limit until they restart."),
+  unconfirmed: z.array(z.object({ node: TEXT, reason: z.enum(["down", "silent"]) })),
+});
+export type LimitChange = ReportOf<typeof TRANSFER_LIMIT>;
+
+export const STOP_VERDICT = z.object({
+  nodes: TEXTS,
+  canStop: BOOLEAN,
+  /** The replicas that serve, but reach too few of each other. */
+  disconnected: TEXTS.exactOptional(),
+  partitions: INTEGER.describe("The number of partitions that would lack a quorum."),
+  waitingFor: TEXTS.describe("Their other replicas that do not count now."),
+  neverVoting: TEXTS.exactOptional().describe("Those of them that run with `fsync=os`."),
+  bucketsWithoutSpare: TEXTS.describe("Caches, and the buckets that need all replicas."),
+});
+export type StopVerdict = ReportOf<typeof STOP_VERDICT>;
+
+const PARTITION_REPAIR = z.object({
+  partition: INTEGER,
+  /** Unix ms. */
+  lastVerifiedMs: NUMBER,
+  lastPeer: TEXT,
+  /** True if keys had to be transferred. */
+  differed: BOOLEAN,
+});
+export type PartitionRepair = ReportOf<typeof PARTITION_REPAIR>;
 
 /** The anti-entropy work of a node since its start. A standalone node has no peers, and reports only its jobs. */
-export interface RepairSummary {
-  readonly totals?: Readonly<RepairTotals>;
-  readonly partitions?: readonly PartitionRepair[];
+export const REPAIR = z.object({
+  totals: countsLike(new RepairTotals()).exactOptional(),
+  partitions: z.array(PARTITION_REPAIR).exactOptional(),
   /** The round that is in progress. */
-  readonly running?: { readonly total: number; readonly done: number } | undefined;
-  readonly jobs: readonly Job[];
-}
+  running: z.object({ total: INTEGER, done: INTEGER }).optional(),
+  jobs: z.array(JOB),
+});
+export type RepairSummary = ReportOf<typeof REPAIR>;
 
-/** Since the node's start. */
-export class RepairTotals {
-  rounds = 0;
-  roundsSkipped = 0;
-  exchanges = 0;
-  exchangesFailed = 0;
-  /** Trees found equal by their roots alone. */
-  treesEqual = 0;
-  leavesDiffering = 0;
-  keysSent = 0;
-  keysReceived = 0;
-  bytesSent = 0;
-  bytesReceived = 0;
-}
-
-export interface PartitionRepair {
-  readonly partition: number;
-  /** Unix ms. */
-  readonly lastVerifiedMs: number;
-  readonly lastPeer: string;
-  /** True if keys had to be transferred. */
-  readonly differed: boolean;
-}
+export const EXPLAINED_REPLICA = z.object({
+  node: TEXT,
+  role: z.enum(["primary", "fallback"]),
+  state: TEXT,
+  reachable: BOOLEAN,
+  dots: TEXTS,
+  /** Greatest HLC in text form, "" for none. */
+  hlc: TEXT,
+  stateHash: TEXT,
+  latencyMs: NUMBER,
+});
+export type ExplainedReplica = ReportOf<typeof EXPLAINED_REPLICA>;
 
 /** The state of a key at each replica, and whether these states are equal. */
-export interface ExplainAnswer {
-  readonly partition: number;
-  readonly owners: readonly ExplainedReplica[];
-  readonly fallbacks: readonly ExplainedReplica[];
-  readonly equal: boolean;
+export const EXPLANATION = z.object({
+  partition: INTEGER,
+  owners: z.array(EXPLAINED_REPLICA),
+  fallbacks: z.array(EXPLAINED_REPLICA),
+  equal: BOOLEAN,
   /** The leader of a strong key and its term; absent if the key has had no leader yet. */
-  readonly lead?: { readonly node: string; readonly term: number };
-}
+  lead: z.object({ node: TEXT, term: INTEGER }).exactOptional(),
+});
+export type ExplainAnswer = ReportOf<typeof EXPLANATION>;
 
-export interface ExplainedReplica {
-  readonly node: string;
-  readonly role: "primary" | "fallback";
-  readonly state: string;
-  readonly reachable: boolean;
-  readonly dots: readonly string[];
-  /** Greatest HLC in text form, "" for none. */
-  readonly hlc: string;
-  readonly stateHash: string;
-  readonly latencyMs: number;
-}
-
-export interface SnapshotFile {
-  readonly name: string;
-  readonly bytes: number;
-}
+export const SNAPSHOT_FILE = z.object({ name: TEXT, bytes: INTEGER });
+export type SnapshotFile = ReportOf<typeof SNAPSHOT_FILE>;
 
 /** The files of a node's snapshots. All methods fail with `bad-request`, `no-such-snapshot` or `data-corrupt`. */
 export interface SnapshotFiles {
@@ -423,13 +443,13 @@ export interface SnapshotFiles {
 }
 
 /** The estimated live keys of a bucket in the whole cluster, each counted once, and their bytes with their values. */
-export interface BucketSize {
-  readonly keys: number;
-  readonly bytes: number;
-  /** The time since the oldest of its counts began. Absent without a count. */
-  readonly ageMs?: number;
-  /** One of the `uncounted` nodes has responded, but has not finished a count yet. A failed count is finished. */
-  readonly counting?: true;
+export const BUCKET_SIZE = z.object({
+  keys: NUMBER,
+  bytes: NUMBER,
+  ageMs: NUMBER.exactOptional().describe("The time since the oldest of the nodes' counts began."),
+  /** That node is among the `uncounted`. A failed count is finished. */
+  counting: TRUE.exactOptional().describe("A node that is up has not finished a count yet."),
   /** The nodes that have not been counted; absent if there are none. */
-  readonly uncounted?: readonly string[];
-}
+  uncounted: TEXTS.exactOptional(),
+});
+export type BucketSize = ReportOf<typeof BUCKET_SIZE>;

@@ -40,20 +40,3 @@ export interface RestoreRequest extends BackupSpan {
 
 /** Gives the next `sizeBytes` of the large values that follow a saved key. */
 export type LargeSource = (sizeBytes: number) => AsyncIterable<Uint8Array>;
-
-/** The response of `POST /v1/restore/{bucket}`. */
-export interface RestoreAnswer {
-  readonly counts: RestoreCounts;
-  /** With `details=1`: the outcome of each of the first 10,000 lines; `null` for a line that failed. */
-  readonly outcomes?: readonly (RestoreOutcome | null)[];
-  /** With `details=1`: the Unix time from which on every delete still has its tombstone. */
-  readonly deletesKnownFromMs?: number;
-  /** With `details=1`: whether the bucket would get the properties of this backup. */
-  readonly takesProperties?: boolean;
-  /** The lines that were not restored because of an error. */
-  readonly errors: readonly {
-    readonly line: number;
-    readonly code: string;
-    readonly detail: string;
-  }[];
-}

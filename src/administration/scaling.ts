@@ -1,7 +1,10 @@
 /** The types of scaling advice: the operator's query, and the recommended number of nodes. */
+import { z } from "zod";
+import { INTEGER, NUMBER, type ReportOf, TEXT } from "./report-parts.ts";
 
 /** The load signals of a node. */
-export type ScaleSignal = "busy" | "requests" | "memory" | "disk";
+const SIGNALS = ["busy", "requests", "memory", "disk"] as const;
+export type ScaleSignal = (typeof SIGNALS)[number];
 
 export interface ScaleLimits {
   readonly min: number;
@@ -17,27 +20,19 @@ export interface ScaleQuestion extends ScaleLimits {
   readonly windowMs: number;
 }
 
-export interface ScaleAdvice {
+export const SCALE_SUMMARY = z.object({
   /** The number of members in the layout. */
-  readonly nodes: number;
-  /** The recommended number of nodes. During a hold, it equals the current number. */
-  readonly wanted: number;
-  /** The load relative to its target, which is 1. */
-  readonly load: number;
+  nodes: INTEGER,
+  /** During a hold, it equals the current number. */
+  wanted: INTEGER.describe("The recommended number of nodes."),
+  load: NUMBER.describe("The load relative to its target, which is 1."),
   /** The highest signal; `limits` if there are fewer nodes than `min`, or more than `max`. */
-  readonly because: ScaleSignal | "limits";
-  /** The reason why a change of the number has to wait; "" if there is no hold. */
-  readonly hold: string;
+  because: z.enum([...SIGNALS, "limits"]),
+  hold: TEXT.describe("The reason why a change has to wait; empty if there is none."),
   /** Estimates of the data that the change would move, and of its duration. */
-  readonly moves: { readonly bytes: number; readonly seconds: number };
-}
-
-export interface ScaleSummary extends ScaleAdvice {
-  /** The members that report their load. */
-  readonly of: readonly {
-    readonly node: string;
-    readonly load: number;
-    /** The node's recommended weight relative to the other members, based on its disk and memory. */
-    readonly weight: number;
-  }[];
-}
+  moves: z.object({ bytes: NUMBER, seconds: NUMBER }),
+  /** The members that report their load, each with the relative weight that its disk and memory recommend. */
+  of: z.array(z.object({ node: TEXT, load: NUMBER, weight: NUMBER })),
+});
+export type ScaleSummary = ReportOf<typeof SCALE_SUMMARY>;
+export type ScaleAdvice = Omit<ScaleSummary, "of">;

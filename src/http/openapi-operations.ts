@@ -5,27 +5,18 @@
 import { z } from "zod";
 import { PROBLEM_KINDS } from "../base/errors.ts";
 import { ADMIN_SCHEMAS } from "./api/admin-schemas.ts";
-import { type Schema, list, named, object } from "./api/json-schema.ts";
 import { KEY_SCHEMAS } from "./api/key-schemas.ts";
 import { SIBLINGS_TYPE } from "./exchange/read-answer.ts";
 import { type ResponseHeader, WRITE_RESPONSE_HEADERS } from "./exchange/response-headers.ts";
 import { NDJSON_TYPE } from "./exchange/streams.ts";
-import { NODE_FACTS } from "./findings/node-facts.ts";
 import { DELETION, DELETION_PREVIEW } from "./keys/deletion-routes.ts";
-
-/** For the bodies that nodes parse from each other, which have a Zod schema already. */
-function fromZod(schema: z.ZodType): Schema {
-  const { $schema: _, ...json } = z.toJSONSchema(schema, { io: "input" });
-  return json;
-}
 
 export const SCHEMAS = {
   ...KEY_SCHEMAS,
   ...ADMIN_SCHEMAS,
-  NodeFacts: fromZod(NODE_FACTS),
-  Deletion: fromZod(DELETION),
-  DeletionList: object({ deletions: list(named("Deletion")) }),
-  DeletionPreview: fromZod(DELETION_PREVIEW),
+  Deletion: DELETION,
+  DeletionList: z.object({ deletions: z.array(DELETION) }),
+  DeletionPreview: DELETION_PREVIEW,
 };
 
 /** The schema of each media type. The schema of NDJSON describes one line. */

@@ -4,12 +4,9 @@
 import { z } from "zod";
 import { PROBLEM_MEDIA_TYPE } from "./text/problem.ts";
 import { PROBLEM_KINDS } from "../base/errors.ts";
-import type { Handler, Route } from "./exchange/route.ts";
+import type { Route } from "./exchange/route.ts";
 import { dataUseOf } from "./exchange/option-rule.ts";
-import { utf8 } from "../base/bytes.ts";
-import { bytesAnswer, typedHeaders } from "./exchange/answers.ts";
 import { RESPONSE_HEADERS, type ResponseHeader } from "./exchange/response-headers.ts";
-import { named } from "./api/json-schema.ts";
 import { type Content, OPERATIONS, type Operation, SCHEMAS } from "./openapi-operations.ts";
 
 type Json = Record<string, unknown>;
@@ -42,27 +39,6 @@ const COMMON_PROBLEMS = ["bad-request", "forbidden", "wrong-cluster", "internal"
 /** The problems of every route that requires a token. */
 const TOKEN_PROBLEMS = ["unauthenticated", "rate-limited"] as const;
 
-/** A route that serves the document of `routes` and itself. */
-export function openApiRoute(routes: readonly Route[]): Route {
-  // Cached, because the document is public and costs more to build than anything else that an
-  // untrusted client gets.
-  let text: Uint8Array | undefined;
-  const handle: Handler = (exchange) => {
-    text ??= utf8(`${JSON.stringify(openApiDocument([...routes, route]))}\n`);
-    return bytesAnswer(exchange, 200, text, typedHeaders(exchange, "application/json"));
-  };
-  const route: Route = {
-    method: "GET",
-    path: "/v1/openapi.json",
-    role: "none",
-    summary: "Get the OpenAPI document",
-    answers: { 200: "OpenAPI 3.1" },
-    problems: [],
-    handle,
-  };
-  return route;
-}
-
 export function openApiDocument(routes: readonly Route[]): Json {
   const paths: Record<string, Json> = {};
   for (const route of routes) {
@@ -79,11 +55,25 @@ export function openApiDocument(routes: readonly Route[]): Json {
     info: { title: "hutch", version: "1", description: "A leaderless, replicated key-value store" },
     paths,
     components: {
-      schemas: SCHEMAS,
+      schemas: schemaComponents(),
       headers: responseHeaderComponents(),
       securitySchemes: { bearer: { type: "http", scheme: "bearer" } },
     },
   };
+}
+
+/** A schema that contains a named one refers to it. */
+function schemaComponents(): Json {
+  const named = z.registry<{ id: string }>();
+  for (const [id, schema] of Object.entries(SCHEMAS)) named.add(schema, { id });
+  const { schemas } = z.toJSONSchema(named, { io: "input", uri: schemaUri });
+  return Object.fromEntries(
+    Object.entries(schemas).map(([name, { $schema: _, $id: __, ...schema }]) => [name, schema]),
+  );
+}
+
+function schemaUri(name: string): string {
+  return `#/components/schemas/${name}`;
 }
 
 function responseHeaderComponents(): Json {
@@ -192,7 +182,7 @@ function responseOf(
   const headers = names.map((name) => [name, { $ref: `#/components/headers/${name}` }]);
   const types = Object.entries(content ?? {}).map(([type, name]) => [
     type,
-    { schema: named(name) },
+    { schema: { $ref: schemaUri(name) } },
   ]);
   return {
     description,

@@ -33,7 +33,7 @@ import { CHANGE_BODY } from "./keys/change-body.ts";
 import { deletionRoutes } from "./keys/deletion-routes.ts";
 import { LIST_QUERY, listKeys } from "./keys/list-routes.ts";
 import { linkRoutes } from "./admin/link-routes.ts";
-import { openApiRoute } from "./openapi.ts";
+import { openApiRoute } from "./openapi-route.ts";
 import { READ_RESPONSE_HEADERS, WRITE_RESPONSE_HEADERS } from "./exchange/response-headers.ts";
 import type { Route } from "./exchange/route.ts";
 import {

@@ -41,6 +41,8 @@ import { bunCipher } from "../bun/cipher.ts";
 import { KeyRing } from "../cluster/peers/sealed/key-ring.ts";
 import { sealPeers } from "../cluster/peers/sealed/sealed-peers.ts";
 import { type OnMessage, tapped } from "./wiretap.ts";
+// A node imports this on demand, and virtual time cannot wait for a module to load.
+import "../http/openapi.ts";
 
 export type { SimClusterOptions } from "./cluster-config.ts";
 

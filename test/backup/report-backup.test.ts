@@ -9,7 +9,7 @@ import {
 } from "../../src/backup/save/report-backup.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../../src/cli/console/connect.ts";
 import type { Options } from "../../src/cli/console/option-values.ts";
-import type { BackupKind } from "../../src/administration/reports.ts";
+import type { BackupKind } from "../../src/administration/backup-kinds.ts";
 import { TERMINAL_OBSERVER } from "../../src/cli/console/terminal-observer.ts";
 import { freePort } from "../harness/free-port.ts";
 import { hutch, NodeProcess, withCluster, withDirectory } from "../harness/node-process.ts";

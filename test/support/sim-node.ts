@@ -10,6 +10,8 @@ import type { SimNode } from "../../src/simulated-world/world.ts";
 import type { Compression } from "../../src/storage/table/compression.ts";
 import { createNodeJobs } from "../../src/node/node-jobs.ts";
 import { rethrow } from "../harness/parts/open-store.ts";
+// A node imports this on demand, and virtual time cannot wait for a module to load.
+import "../../src/http/openapi.ts";
 
 export class NodeOnSim {
   readonly world: SimWorld;

@@ -27,7 +27,7 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
   merkle: { folders: ["base", "kernels"] },
   gossip: { folders: ["base", "kernels"] },
   quorum: { folders: ["base", "causality"] },
-  administration: { folders: ["base", "causality", "quorum"] },
+  administration: { folders: ["base", "causality", "quorum"], packages: ["zod"] },
   storage: { folders: ["base", "kernels", "ports"] },
   redis: {
     folders: ["base", "ports", "quorum", "administration"],

@@ -1,6 +1,7 @@
 /** The requests to a node's `POST /v1/restore/{bucket}`: a page of saved keys, or one key with its large values. */
 
-import { type RestoreAnswer, type RestoreRequest, noCounts } from "../../administration/restore.ts";
+import type { RestoreAnswer } from "../../administration/restore-report.ts";
+import { type RestoreRequest, noCounts } from "../../administration/restore.ts";
 import { joinBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";

@@ -7,7 +7,8 @@
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import type { PointService } from "../../administration/findings.ts";
-import type { BackupKind, NodeSummary } from "../../administration/reports.ts";
+import type { BackupKind } from "../../administration/backup-kinds.ts";
+import type { NodeSummary } from "../../administration/reports.ts";
 import { ask } from "../../administration/answers.ts";
 import { observer } from "../observer/observer.ts";
 

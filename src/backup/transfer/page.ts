@@ -1,5 +1,6 @@
 /** Sends one page of lines, and retries only those that have failed for a transient reason. */
-import { type RestoreAnswer, type RestoreOutcome, noCounts } from "../../administration/restore.ts";
+import type { RestoreAnswer } from "../../administration/restore-report.ts";
+import { type RestoreOutcome, noCounts } from "../../administration/restore.ts";
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { isPassing } from "../../client/transport/retry.ts";

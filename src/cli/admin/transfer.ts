@@ -1,10 +1,6 @@
 /** The progress of transfers in `hutch status` and `hutch layout`, and `hutch layout limit`. */
-import type { TransferSummary } from "../../administration/reports.ts";
-import {
-  type LimitChange,
-  TRANSFER_LIMIT_MAX,
-  TRANSFER_LIMIT_MIN,
-} from "../../administration/transfers.ts";
+import type { LimitChange, TransferSummary } from "../../administration/reports.ts";
+import { TRANSFER_LIMIT_MAX, TRANSFER_LIMIT_MIN } from "../../administration/transfers.ts";
 import { HutchError } from "../../base/errors.ts";
 import { formatBytes } from "../../base/text/rounded.ts";
 import { parseSizeBytes } from "../../base/text/spellings.ts";

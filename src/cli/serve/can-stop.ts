@@ -1,5 +1,5 @@
 /** `hutch health --can-stop`: whether every partition keeps its quorums without a node. */
-import type { StopVerdict } from "../../administration/transfers.ts";
+import type { StopVerdict } from "../../administration/reports.ts";
 import { HutchError } from "../../base/errors.ts";
 import { fewNames } from "../../base/text/uncounted.ts";
 import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";

@@ -4,7 +4,8 @@ import { CLUSTER_HEADER } from "../../base/cluster-tag.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { MetricsForm } from "../../base/telemetry/exposition.ts";
 import { percentText } from "../../base/encoding/percent-text.ts";
-import { BACKUP_KINDS, type Job, type UpkeepKind } from "../../administration/reports.ts";
+import { BACKUP_KINDS } from "../../administration/backup-kinds.ts";
+import type { Job, UpkeepKind } from "../../administration/reports.ts";
 import {
   baseHeaders,
   bytesAnswer,

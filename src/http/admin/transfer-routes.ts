@@ -1,12 +1,16 @@
 /** The routes about incomplete replicas: the progress of transfers, their limit, and whether a node can stop. */
 import { z } from "zod";
 import type { SurveyedNode } from "../../administration/findings.ts";
-import type { Estimate, Progress, TransferSummary } from "../../administration/reports.ts";
+import { NODE_TRANSFER, type NodeTransfer, REACH } from "../../administration/node-reports.ts";
+import type {
+  Estimate,
+  LimitChange,
+  Progress,
+  StopVerdict,
+  TransferSummary,
+} from "../../administration/reports.ts";
 import {
-  type LimitChange,
-  type NodeTransfer,
   type ReplicaHealth,
-  type StopVerdict,
   TRANSFER_LIMIT_MAX,
   TRANSFER_LIMIT_MIN,
   secondsLeftOf,
@@ -25,16 +29,6 @@ const OF_NODE = "/v1/admin/transfer";
 const OF_CLUSTER = "/v1/cluster/transfer";
 const REACH_PATH = "/v1/admin/reach";
 
-const REACH = z.object({ unreached: z.array(z.string()) });
-const PROGRESS = z.object({ done: z.number(), total: z.number(), perSecond: z.number() });
-const NODE_TRANSFER = z.object({
-  serves: z.boolean(),
-  votes: z.boolean(),
-  neverVotes: z.boolean().optional(),
-  limitBytesPerSecond: z.number(),
-  handover: z.object({ version: z.number(), bytes: PROGRESS, exchanges: PROGRESS }).optional(),
-  catchUp: PROGRESS.optional(),
-});
 const LIMIT_BODY = z.strictObject({
   bytesPerSecond: spelledSize(z.number().int().min(0).max(TRANSFER_LIMIT_MAX))
     .refine(

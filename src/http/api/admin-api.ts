@@ -5,8 +5,8 @@
 import type { KnockFacts } from "../../administration/knocks.ts";
 import type { NodeTrouble } from "../../base/node-trouble.ts";
 import type { MetricsForm } from "../../base/telemetry/exposition.ts";
+import type { BackupKind } from "../../administration/backup-kinds.ts";
 import type {
-  BackupKind,
   ChangeOptions,
   ChangeRequest,
   ClusterSummary,
@@ -24,6 +24,7 @@ import type {
   RingSummary,
   SnapshotFiles,
   SnapshotSummary,
+  StopVerdict,
   UpkeepKind,
 } from "../../administration/reports.ts";
 import type {
@@ -37,7 +38,8 @@ import type {
   Namesakes,
 } from "../../administration/findings.ts";
 import type { ScaleQuestion, ScaleSummary } from "../../administration/scaling.ts";
-import type { NodeTransfer, ReplicaHealth, StopVerdict } from "../../administration/transfers.ts";
+import type { NodeTransfer } from "../../administration/node-reports.ts";
+import type { ReplicaHealth } from "../../administration/transfers.ts";
 
 export interface AdminApi {
   /** Clients should go elsewhere: each response is the last one on its connection. */

@@ -1,230 +1,189 @@
-/** The named schemas of the responses about keys and buckets, and of problem documents. */
+/** The responses about keys and buckets, and problem documents, by their names in the OpenAPI document. */
+import { z } from "zod";
+import { BOOLEAN, INTEGER, TEXT, TEXTS, TIME, TRUE } from "../../administration/report-parts.ts";
+import { POINT_MARKER } from "../../administration/recovery-points.ts";
+import * as reports from "../../administration/reports.ts";
+import { LINE_ERROR, RESTORE_COUNTS, RESTORE_REPORT } from "../../administration/restore-report.ts";
 import { PROBLEM_KINDS } from "../../base/errors.ts";
-import type {
-  BucketSize,
-  CacheReport,
-  CacheSummary,
-  ExplainAnswer,
-  ExplainedReplica,
-} from "../../administration/reports.ts";
 import {
   type BucketProperties,
   CACHE_POLICIES,
   type CacheProperties,
 } from "../../quorum/operation.ts";
-import { type RestoreAnswer, noCounts } from "../../administration/restore.ts";
-import {
-  BOOLEAN,
-  INTEGER,
-  NUMBER,
-  TEXT,
-  TEXTS,
-  TIME,
-  TRUE,
-  type Members,
-  type Schema,
-  about,
-  dictionary,
-  either,
-  list,
-  named,
-  nullable,
-  object,
-  objectOf,
-  openObject,
-  optional,
-  word,
-} from "./json-schema.ts";
 
-const OUTCOMES = Object.keys(noCounts());
-const COUNTS = object(Object.fromEntries(OUTCOMES.map((name) => [name, INTEGER])));
+/** A schema for each member of `Shape`. The type checker reports a member that is added to only one of the two. */
+type Members<Shape> = {
+  readonly [Name in keyof Shape]-?: object extends Pick<Shape, Name>
+    ? z.ZodOptional
+    : z.ZodType<Shape[Name]>;
+};
 
 const KEY = {
-  key: optional(about("The key, if it is UTF-8.", TEXT)),
-  keyB64: optional(about("The key in base64url, if it is not UTF-8.", TEXT)),
+  key: TEXT.optional().describe("The key, if it is UTF-8."),
+  keyB64: TEXT.optional().describe("The key in base64url, if it is not UTF-8."),
 };
-const CONTEXT = about("The causal context. Send it with the next write of the key.", TEXT);
-const ETAG = about("The version of the key, quoted as in `ETag`.", TEXT);
-const CRDT = optional(about("The value is a CRDT, which `PATCH` changes.", TRUE));
+const CONTEXT = TEXT.describe("The causal context. Send it with the next write of the key.");
+const ETAG = TEXT.describe("The version of the key, quoted as in `ETag`.");
+const CRDT = TRUE.optional().describe("The value is a CRDT, which `PATCH` changes.");
 const VALUE = {
-  contentType: optional(TEXT),
-  contentEncoding: optional(TEXT),
-  meta: optional(dictionary(TEXT)),
-  expiresAt: optional(TIME),
-  value: optional(about("The value, if it is UTF-8.", TEXT)),
-  valueB64: optional(about("The value in base64url, if it is not UTF-8.", TEXT)),
-  large: optional(about("The value is omitted, and has to be read on its own.", TRUE)),
-  size: optional(about("The bytes of a large value.", INTEGER)),
+  contentType: TEXT.optional(),
+  contentEncoding: TEXT.optional(),
+  meta: z.record(TEXT, TEXT).optional(),
+  expiresAt: TIME.optional(),
+  value: TEXT.optional().describe("The value, if it is UTF-8."),
+  valueB64: TEXT.optional().describe("The value in base64url, if it is not UTF-8."),
+  large: TRUE.optional().describe("The value is omitted, and has to be read on its own."),
+  size: INTEGER.optional().describe("The bytes of a large value."),
 };
-const PAGE_END = {
-  cursor: about("The cursor of the next page; empty on the last page.", TEXT),
-  complete: about("This is the last page.", BOOLEAN),
-  partial: about("Keys may be missing, because some replicas did not respond.", BOOLEAN),
-};
-const PREFIX = either(TEXT, object({ prefixB64: TEXT }));
-const LINE_ERROR = { line: INTEGER, code: TEXT, detail: TEXT };
+const PAGE_END = z.object({
+  cursor: TEXT.describe("The cursor of the next page; empty on the last page."),
+  complete: BOOLEAN.describe("This is the last page."),
+  partial: BOOLEAN.describe("Keys may be missing, because some replicas did not respond."),
+});
+const PREFIX = z.union([TEXT, z.object({ prefixB64: TEXT })]);
 
-const PROPERTIES: Members<BucketProperties> = {
-  n: about("The replication factor.", INTEGER),
-  conflicts: word("siblings", "lww"),
-  blindPut: word("supersede", "sibling"),
-  consistency: about("The default of `X-Consistency`.", TEXT),
+const CACHE: Members<Omit<CacheProperties, "since">> = {
+  bytesMax: INTEGER,
+  policy: z.enum(CACHE_POLICIES),
+};
+const PROPERTIES: Members<Omit<BucketProperties, "cache">> = {
+  n: INTEGER.describe("The replication factor."),
+  conflicts: z.enum(["siblings", "lww"]),
+  blindPut: z.enum(["supersede", "sibling"]),
+  consistency: TEXT.describe("The default of `X-Consistency`."),
   strict: BOOLEAN,
   strong: BOOLEAN,
-  kindChosen: optional(
-    about("False where the first Redis write decides the kind, or has decided it.", BOOLEAN),
+  kindChosen: BOOLEAN.optional().describe(
+    "False where the first Redis write decides the kind, or has decided it.",
   ),
-  cache: nullable(
-    objectOf<Omit<CacheProperties, "since">>({
-      bytesMax: INTEGER,
-      policy: word(...CACHE_POLICIES),
-    }),
-  ),
-  ttl: about("The default time to live in seconds; 0 for none.", INTEGER),
+  ttl: INTEGER.describe("The default time to live in seconds; 0 for none."),
   siblingsMax: INTEGER,
   valueBytesMax: INTEGER,
   links: TEXTS,
-  impliedLinks: optional(about("The notes of `hutch link` for `hutch unlink`.", dictionary(TEXT))),
-  expiryEvents: optional(about("Watches report each key that expires; absent for false.", BOOLEAN)),
+  impliedLinks: z
+    .record(TEXT, TEXT)
+    .optional()
+    .describe("The notes of `hutch link` for `hutch unlink`."),
+  expiryEvents: BOOLEAN.optional().describe(
+    "Watches report each key that expires; absent for false.",
+  ),
   readOnly: BOOLEAN,
-  quotaBytes: optional(about("The soft quota; absent or 0 for none.", INTEGER)),
+  quotaBytes: INTEGER.optional().describe("The soft quota; absent or 0 for none."),
 };
-const SIZE = optional(about("An estimate, in responses to a GET.", named("BucketSize")));
+const SIZE = reports.BUCKET_SIZE.optional().describe("An estimate, in responses to a GET.");
+const BUCKET_PROPERTIES = z.object({
+  ...PROPERTIES,
+  cache: z.object(CACHE).nullable(),
+  size: SIZE,
+});
+const BUCKET = z.object({ name: TEXT, ...BUCKET_PROPERTIES.shape });
 
-function status(...statuses: readonly number[]): ReturnType<typeof object> {
-  return { type: "integer", enum: statuses };
+const PROBLEM = z.looseObject({
+  type: TEXT,
+  title: TEXT,
+  status: INTEGER,
+  detail: TEXT,
+  instance: TEXT,
+  code: z.enum(Object.keys(PROBLEM_KINDS)),
+  requestId: TEXT,
+  retry: z.enum(["safe", "safe-with-idempotency-key", "no"]),
+  bucket: TEXT.optional(),
+  ...KEY,
+  context: CONTEXT.optional(),
+});
+const STORED_VALUE = z
+  .unknown()
+  .describe("The stored bytes, with the `Content-Type` that they were written with.");
+const SIBLING = z.object({
+  dot: TEXT.describe("The name of this version, for `?dot=`."),
+  hlc: TEXT.describe("The hybrid logical clock of the write."),
+  deleted: TRUE.optional().describe("The sibling is a tombstone, and has no value."),
+  merged: CRDT,
+  ...VALUE,
+});
+const SIBLINGS = z.array(SIBLING);
+const EXPLANATION = z.object({ ...KEY, ...reports.EXPLANATION.shape });
+const LISTED_KEY = z.object({
+  ...KEY,
+  ...VALUE,
+  crdt: CRDT,
+  etag: ETAG,
+  size: INTEGER.describe("The size in bytes."),
+  expiresAt: TIME.nullable(),
+  siblings: z
+    .union([INTEGER, SIBLINGS])
+    .describe(
+      "The number of siblings. With `values=1`, a key that has several has the siblings themselves here.",
+    ),
+  context: CONTEXT.optional(),
+});
+const BATCH_RESULT = z.union([
+  z.object({ status: status(200), etag: ETAG, context: CONTEXT, ...VALUE, crdt: CRDT }),
+  z.object({ status: status(204), etag: ETAG, context: CONTEXT }),
+  z.object({ status: status(300), etag: ETAG, context: CONTEXT, siblings: SIBLINGS }),
+  z.object({
+    status: status(...new Set(Object.values(PROBLEM_KINDS).map((kind) => kind.status))),
+    problem: PROBLEM,
+  }),
+]);
+const REDIS_REPLY = z.union([z.object({ result: z.unknown() }), z.object({ error: TEXT })]);
+
+function status(...statuses: readonly number[]): z.ZodType {
+  return INTEGER.meta({ enum: statuses });
 }
 
 export const KEY_SCHEMAS = {
-  Problem: openObject({
-    type: TEXT,
-    title: TEXT,
-    status: INTEGER,
-    detail: TEXT,
-    instance: TEXT,
-    code: word(...Object.keys(PROBLEM_KINDS)),
-    requestId: TEXT,
-    retry: word("safe", "safe-with-idempotency-key", "no"),
-    bucket: optional(TEXT),
+  Problem: PROBLEM,
+  Value: STORED_VALUE,
+  Sibling: SIBLING,
+  Siblings: z.object({ context: CONTEXT, siblings: SIBLINGS.describe("Newest first.") }),
+  Explanation: EXPLANATION,
+  ValueOrExplanation: z
+    .union([EXPLANATION, STORED_VALUE])
+    .describe("A stored JSON value, or with `explain=1` the state of each replica."),
+  ExplainedReplica: reports.EXPLAINED_REPLICA,
+  ListedKey: LISTED_KEY,
+  Listing: z.object({ keys: z.array(LISTED_KEY), prefixes: z.array(PREFIX), ...PAGE_END.shape }),
+  ListingLine: z.union([LISTED_KEY, z.object({ prefix: PREFIX }), PAGE_END]),
+  BatchResult: BATCH_RESULT,
+  BatchResults: z.object({ results: z.array(BATCH_RESULT) }),
+  ExportLine: z.object({
     ...KEY,
-    context: optional(CONTEXT),
+    record: z.unknown().describe("The replicated state, for an import."),
   }),
-  Value: about("The stored bytes, with the `Content-Type` that they were written with.", {}),
-  Sibling: object({
-    dot: about("The name of this version, for `?dot=`.", TEXT),
-    hlc: about("The hybrid logical clock of the write.", TEXT),
-    deleted: optional(about("The sibling is a tombstone, and has no value.", TRUE)),
-    merged: CRDT,
-    ...VALUE,
-  }),
-  Siblings: object({ context: CONTEXT, siblings: about("Newest first.", list(named("Sibling"))) }),
-  Explanation: object({
-    ...KEY,
-    ...({
-      partition: INTEGER,
-      owners: list(named("ExplainedReplica")),
-      fallbacks: list(named("ExplainedReplica")),
-      equal: BOOLEAN,
-      lead: optional(object({ node: TEXT, term: INTEGER })),
-    } satisfies Members<ExplainAnswer>),
-  }),
-  ValueOrExplanation: about(
-    "A stored JSON value, or with `explain=1` the state of each replica.",
-    either(named("Explanation"), named("Value")),
-  ),
-  ExplainedReplica: objectOf<ExplainedReplica>({
-    node: TEXT,
-    role: word("primary", "fallback"),
-    state: TEXT,
-    reachable: BOOLEAN,
-    dots: TEXTS,
-    hlc: TEXT,
-    stateHash: TEXT,
-    latencyMs: NUMBER,
-  }),
-  ListedKey: object({
-    ...KEY,
-    ...VALUE,
-    crdt: CRDT,
-    etag: ETAG,
-    size: about("The size in bytes.", INTEGER),
-    expiresAt: nullable(TIME),
-    siblings: about(
-      "The number of siblings. With `values=1`, a key that has several has the siblings themselves here.",
-      either(INTEGER, list(named("Sibling"))),
-    ),
-    context: optional(CONTEXT),
-  }),
-  Listing: object({ keys: list(named("ListedKey")), prefixes: list(PREFIX), ...PAGE_END }),
-  ListingLine: either(named("ListedKey"), object({ prefix: PREFIX }), object(PAGE_END)),
-  BatchResult: either(
-    object({ status: status(200), etag: ETAG, context: CONTEXT, ...VALUE, crdt: CRDT }),
-    object({ status: status(204), etag: ETAG, context: CONTEXT }),
-    object({ status: status(300), etag: ETAG, context: CONTEXT, siblings: list(named("Sibling")) }),
-    object({
-      status: status(...new Set(Object.values(PROBLEM_KINDS).map((kind) => kind.status))),
-      problem: named("Problem"),
-    }),
-  ),
-  BatchResults: object({ results: list(named("BatchResult")) }),
-  ExportLine: object({ ...KEY, record: about("The replicated state, for an import.", {}) }),
-  ImportReport: object({
+  ImportReport: z.object({
     imported: INTEGER,
     failed: INTEGER,
-    errors: list(object({ ...LINE_ERROR, ...KEY })),
-    counts: optional(about("With `counts=1`: the known outcomes of exported records.", COUNTS)),
-    unchecked: optional(about("Rows that were not checked for a repeated key.", INTEGER)),
-    expired: optional(about("Keys of a Redis dump that have expired since.", INTEGER)),
-    otherDatabases: optional(about("Keys of a Redis dump that `database` leaves out.", INTEGER)),
-    warnings: optional(about("What was read differently than one may expect.", TEXTS)),
-  }),
-  RestoreReport: objectOf<RestoreAnswer>({
-    counts: COUNTS,
-    outcomes: optional(
-      about("For each line; null if it failed.", list(nullable(word(...OUTCOMES)))),
+    errors: z.array(LINE_ERROR.extend(KEY)),
+    counts: RESTORE_COUNTS.optional().describe(
+      "With `counts=1`: the known outcomes of exported records.",
     ),
-    deletesKnownFromMs: optional(about("Later deletes still have their tombstones.", INTEGER)),
-    takesProperties: optional(about("The bucket would get the saved properties.", BOOLEAN)),
-    errors: list(object(LINE_ERROR)),
+    unchecked: INTEGER.optional().describe("Rows that were not checked for a repeated key."),
+    expired: INTEGER.optional().describe("Keys of a Redis dump that have expired since."),
+    otherDatabases: INTEGER.optional().describe("Keys of a Redis dump that `database` leaves out."),
+    warnings: TEXTS.optional().describe("What was read differently than one may expect."),
   }),
-  PointMarker: object({ marker: TEXT, lifetimeMs: INTEGER }),
-  WatchLine: either(
-    named("ListedKey"),
-    object({
+  RestoreReport: RESTORE_REPORT,
+  PointMarker: POINT_MARKER,
+  WatchLine: z.union([
+    LISTED_KEY,
+    z.object({
       ...KEY,
       deleted: TRUE,
-      expired: optional(about("In a bucket with `expiryEvents`.", TRUE)),
+      expired: TRUE.optional().describe("In a bucket with `expiryEvents`."),
     }),
-    object({ ready: TRUE }),
-    object({ id: about("The position at which a watch resumes, for `since`.", TEXT) }),
-  ),
-  RedisReply: either(object({ result: {} }), object({ error: TEXT })),
-  RedisReplies: either(named("RedisReply"), list(named("RedisReply"))),
-  BucketProperties: object({ ...PROPERTIES, size: SIZE }),
-  BucketSize: objectOf<BucketSize>({
-    keys: NUMBER,
-    bytes: NUMBER,
-    ageMs: optional(about("The time since the oldest of the nodes' counts began.", NUMBER)),
-    counting: optional(about("A node that is up has not finished a count yet.", TRUE)),
-    uncounted: optional(TEXTS),
+    z.object({ ready: TRUE }),
+    z.object({ id: TEXT.describe("The position at which a watch resumes, for `since`.") }),
+  ]),
+  RedisReply: REDIS_REPLY,
+  RedisReplies: z.union([REDIS_REPLY, z.array(REDIS_REPLY)]),
+  BucketProperties: BUCKET_PROPERTIES,
+  BucketSize: reports.BUCKET_SIZE,
+  Bucket: BUCKET,
+  BucketList: z.object({
+    buckets: z.array(z.union([BUCKET, z.object({ name: TEXT, problem: TEXT, size: SIZE })])),
+    complete: BOOLEAN.optional().describe("With `complete=1`: the token's scopes hide no bucket."),
   }),
-  Bucket: object({ name: TEXT, ...PROPERTIES, size: SIZE }),
-  BucketList: object({
-    buckets: list(either(named("Bucket"), object({ name: TEXT, problem: TEXT, size: SIZE }))),
-    complete: optional(about("With `complete=1`: the token's scopes hide no bucket.", BOOLEAN)),
-  }),
-  Cache: objectOf<CacheSummary>({
-    bucket: TEXT,
-    policy: TEXT,
-    keys: INTEGER,
-    bytes: INTEGER,
-    roomBytes: INTEGER,
-    hits: INTEGER,
-    misses: INTEGER,
-    evictions: INTEGER,
-  }),
-  CacheList: objectOf<CacheReport>({
-    caches: list(named("Cache")),
-    silent: about("The nodes that did not respond.", TEXTS),
-  }),
-} satisfies Record<string, Schema>;
+  Cache: reports.CACHE,
+  CacheList: reports.CACHE_LIST,
+};

@@ -1,4 +1,6 @@
 /** The sample that `GET /v1/admin/live` sends once a second, as the dashboard reads it. */
+import { z } from "zod";
+import { INTEGER, NUMBER, type ReportOf, TEXT, TEXTS } from "../../administration/report-parts.ts";
 import type {
   ClusterSummary,
   HeldForNode,
@@ -6,17 +8,11 @@ import type {
   ChangeSummary,
 } from "../../administration/reports.ts";
 
-export interface LiveSample {
+export interface LiveSample extends Omit<PastSample, "nodesDown"> {
   /** The name of the reporting node. */
   readonly node: string;
-  /** Unix ms. */
-  readonly atMs: number;
   readonly cluster: ClusterSummary;
   readonly nodes: readonly NodeSummary[];
-  /** Single-key operations and listings that the reporting node served, per second since the previous sample. */
-  readonly rates: LiveRates;
-  /** The latencies of the single-key operations in the same interval. */
-  readonly latency: { readonly read: LiveLatency; readonly write: LiveLatency };
   /** The hints held by all nodes. */
   readonly hints: readonly HeldForNode[];
   /** The disk of the reporting node. */
@@ -29,44 +25,49 @@ export interface LiveSample {
   readonly replacedUnread: number;
   /** Of the reporting node. */
   readonly watches: { readonly open: number; readonly late: number; readonly limit: number };
-  /** Absent on a node whose process is not measured. */
-  readonly runtime?: LiveRuntime;
 }
 
-/** One second of `GET /v1/admin/history`. */
-export interface PastSample extends Pick<LiveSample, "atMs" | "rates" | "latency" | "runtime"> {
-  /** The members that the reporting node saw as down. */
-  readonly nodesDown: number;
-}
-
-export interface LiveRates {
+const RATES = z.object({
   /** Reads that were served, including those of absent keys. */
-  readonly reads: number;
-  readonly writes: number;
-  readonly deletes: number;
+  reads: NUMBER,
+  writes: NUMBER,
+  deletes: NUMBER,
   /** Pages of listings. */
-  readonly listings: number;
+  listings: NUMBER,
   /** Problems from 400 to 499. */
-  readonly refused: number;
+  refused: NUMBER,
   /** Problems from 500 on. */
-  readonly failed: number;
-}
+  failed: NUMBER,
+});
+export type LiveRates = ReportOf<typeof RATES>;
 
 /** Milliseconds; zeros if there were no requests. */
-export interface LiveLatency {
-  readonly count: number;
-  readonly p50: number;
-  readonly p95: number;
-  readonly p99: number;
-}
+export const LATENCY = z.object({ count: INTEGER, p50: NUMBER, p95: NUMBER, p99: NUMBER });
+export type LiveLatency = ReportOf<typeof LATENCY>;
 
-export interface LiveRuntime {
+const RUNTIME = z.object({
   /** The memory without pages of mapped files. */
-  readonly unmappedBytes: number;
+  unmappedBytes: INTEGER,
   /** The longest pause for a garbage collection of each kind since the previous sample; 0 if there was none. */
-  readonly youngPauseMs: number;
-  readonly fullPauseMs: number;
-}
+  youngPauseMs: NUMBER,
+  fullPauseMs: NUMBER,
+});
+export type LiveRuntime = ReportOf<typeof RUNTIME>;
+
+/** One second of `GET /v1/admin/history`. */
+export const PAST_SAMPLE = z.object({
+  /** Unix ms. */
+  atMs: NUMBER,
+  /** Single-key operations and listings that the reporting node served, per second since the previous sample. */
+  rates: RATES,
+  /** The latencies of the single-key operations in the same interval. */
+  latency: z.object({ read: LATENCY, write: LATENCY }),
+  /** Absent on a node whose process is not measured. */
+  runtime: RUNTIME.exactOptional(),
+  /** The members that the reporting node saw as down. */
+  nodesDown: INTEGER,
+});
+export type PastSample = ReportOf<typeof PAST_SAMPLE>;
 
 export interface LiveRepair {
   /** Partitions of this node that were compared with another replica. */
@@ -98,9 +99,10 @@ export interface HotKey {
 }
 
 /** The response of `GET /v1/token`. It is empty if the node has no tokens. */
-export interface TokenHolder {
-  readonly id?: string;
-  readonly roles?: readonly string[];
+export const TOKEN_HOLDER = z.object({
+  id: TEXT.exactOptional(),
+  roles: TEXTS.exactOptional(),
   /** Absent if the token is valid for every bucket. */
-  readonly scopes?: readonly { readonly bucket: string; readonly prefix: string }[];
-}
+  scopes: z.array(z.object({ bucket: TEXT, prefix: TEXT })).exactOptional(),
+});
+export type TokenHolder = ReportOf<typeof TOKEN_HOLDER>;

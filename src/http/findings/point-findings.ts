@@ -2,7 +2,7 @@
 import type { Finding } from "../../administration/findings.ts";
 import { rfc3339 } from "../../base/text/dates.ts";
 import { formatDurationMs } from "../../base/text/spellings.ts";
-import type { NodeFacts } from "./node-facts.ts";
+import type { NodeFacts } from "../../administration/node-reports.ts";
 
 const MISSED_POINTS_MAX = 10;
 const READ_LOG = "Read the log of `hutch snapshot save --every`, and fix the cause.";

@@ -1,6 +1,6 @@
 /** What the rules of the findings share: their input, and the wording of lists of nodes and of times. */
 import type { Finding } from "../../administration/findings.ts";
-import type { NodeFacts } from "./node-facts.ts";
+import type { NodeFacts } from "../../administration/node-reports.ts";
 
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;

@@ -10,9 +10,9 @@ import { base64url, utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { LineReader } from "../../base/encoding/line-reader.ts";
 import type { ExportedKey } from "../../quorum/operation.ts";
+import type { RestoreAnswer } from "../../administration/restore-report.ts";
 import {
   RESTORE_MODES,
-  type RestoreAnswer,
   type RestoreOutcome,
   type RestoreRequest,
   noCounts,

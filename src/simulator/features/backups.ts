@@ -5,7 +5,7 @@
  * Invariant: a point has every write that was acknowledged before it began, and no key that was deleted before that.
  */
 import type { ChangedPageHead, PointMarker } from "../../administration/recovery-points.ts";
-import type { RestoreAnswer } from "../../administration/restore.ts";
+import type { RestoreAnswer } from "../../administration/restore-report.ts";
 import { fromBase64url, utf8Text } from "../../base/bytes.ts";
 import { UNVERSIONED } from "../../causality/restore-plan.ts";
 import type { PlannedFeature } from "../plan.ts";

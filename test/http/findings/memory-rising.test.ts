@@ -1,6 +1,6 @@
 /** The rule for rising memory on synthetic series, and its way from a node's meter to the findings. */
 import { describe, expect, test } from "bun:test";
-import { NODE_FACTS } from "../../../src/http/findings/node-facts.ts";
+import { NODE_FACTS } from "../../../src/administration/node-reports.ts";
 import { MemoryTrend, SAMPLE_MS } from "../../../src/node/memory-trend.ts";
 import type { FindingsReport } from "../../../src/administration/findings.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";

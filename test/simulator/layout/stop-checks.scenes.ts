@@ -1,8 +1,7 @@
 /** `GET /v1/cluster/can-stop` in simulated clusters. Each scenario throws if a verdict is wrong. */
 import { deepStrictEqual, ok } from "node:assert";
 import type { FindingsReport } from "../../../src/administration/findings.ts";
-import type { TransferSummary } from "../../../src/administration/reports.ts";
-import type { StopVerdict } from "../../../src/administration/transfers.ts";
+import type { StopVerdict, TransferSummary } from "../../../src/administration/reports.ts";
 import { messageOf } from "../../../src/base/errors.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import type { Scenes } from "../../planted/scenes.ts";

@@ -13,7 +13,7 @@ import { utf8Text } from "../../../base/bytes.ts";
 import { type Message, message, u64 } from "../../../base/encoding/message-table.ts";
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { PointService, SelfFacts } from "../../../administration/findings.ts";
-import { BACKUP_KINDS, type BackupKind } from "../../../administration/reports.ts";
+import { BACKUP_KINDS, type BackupKind } from "../../../administration/backup-kinds.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";

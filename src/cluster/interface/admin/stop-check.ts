@@ -9,7 +9,8 @@
  *
  * A count that needs all replicas even in the newest layout is left out, because waiting would not help.
  */
-import type { ReplicaHealth, StopVerdict } from "../../../administration/transfers.ts";
+import type { StopVerdict } from "../../../administration/reports.ts";
+import type { ReplicaHealth } from "../../../administration/transfers.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";

@@ -1,6 +1,6 @@
 /** What this node knows about incomplete replicas without asking others. `http/admin/transfer-routes.ts` sums it up. */
 import type { MemberAddress, Namesakes } from "../../../administration/findings.ts";
-import type { NodeTransfer } from "../../../administration/transfers.ts";
+import type { NodeTransfer } from "../../../administration/node-reports.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";

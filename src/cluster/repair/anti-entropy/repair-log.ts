@@ -3,7 +3,8 @@
  * found or made equal.
  */
 import type { NodeId } from "../../../gossip/member.ts";
-import { type PartitionRepair, RepairTotals } from "../../../administration/reports.ts";
+import { RepairTotals } from "../../../administration/repair-totals.ts";
+import type { PartitionRepair } from "../../../administration/reports.ts";
 import type { TreeId } from "./exchange-codec.ts";
 import type { ExchangeResult } from "./exchange-calls.ts";
 
