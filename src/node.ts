@@ -12,27 +12,19 @@
 import { hex } from "./base/bytes.ts";
 import { CorruptionError, HutchError } from "./base/errors.ts";
 import { Metrics } from "./base/telemetry/metrics.ts";
-import { Stages } from "./base/concurrency/stages.ts";
-import { forgetForests } from "./cluster/repair/anti-entropy/merkle-store.ts";
 import { Admin } from "./cluster/interface/admin/admin.ts";
 import { ClusterBootstrap } from "./node/cluster-bootstrap.ts";
 import type { ClusterNode } from "./cluster/cluster-node.ts";
-import { ClientRequests } from "./cluster/interface/clients/client-requests.ts";
-import { BucketExchange } from "./cluster/local/node/bucket-exchange.ts";
 import { recoverBucketsAtStart } from "./cluster/whole-buckets/bucket-changes/bucket-recovery.ts";
 import { dueOfEntry, retainEntries } from "./cluster/local/keyspace/replica-store.ts";
-import { Links } from "./cluster/links/links.ts";
-import { LocalNode } from "./cluster/local/node/local-node.ts";
-import { MechanismList } from "./cluster/local/node/mechanism.ts";
+import type { LocalNode } from "./cluster/local/node/local-node.ts";
 import { saveLayouts, storedLayouts } from "./cluster/membership/layout/layout-store.ts";
-import { Tombstones } from "./cluster/repair/tombstones/tombstones.ts";
-import { NO_PEERS, viewOfOne } from "./cluster/local/view/alone.ts";
-import { ViewHolder } from "./cluster/local/view/view-holder.ts";
 import type { Config } from "./config.ts";
 import { MemoryWatch } from "./node/memory-watch.ts";
+import { NO_SOCKETS } from "./node/no-sockets.ts";
 import { observationOf } from "./node/node-metrics.ts";
 import type { NodePorts } from "./node/node-ports.ts";
-import { respNodeOf, sharedAlone } from "./node/node-redis.ts";
+import { respNodeOf } from "./node/node-redis.ts";
 import { refuseOtherVersions } from "./node/version-check.ts";
 import { selfOf } from "./node/node-self.ts";
 import { type AppOptions, type HttpServices, httpServices } from "./http/exchange/services.ts";
@@ -41,7 +33,7 @@ import { DiskError, type DiskErrorKind } from "./ports/disk.ts";
 import type { Logger } from "./ports/logger.ts";
 import type { MemoryPressure } from "./ports/memory.ts";
 import { hostOfAddress } from "./base/machine/this-machine.ts";
-import { clientAddressOf, nodeConfigOf } from "./node/node-config.ts";
+import { clientAddressOf } from "./node/node-config.ts";
 import type { RespNode } from "./redis/connection/resp-connection.ts";
 import type { LayoutState } from "./ring/layout-state.ts";
 import { ALIVE_EVERY_MS, AliveMark } from "./storage/alive-mark.ts";
@@ -58,7 +50,7 @@ export interface Node {
   /** Whether clients should come to this node. */
   readonly health: Pick<Admin, "readiness" | "trouble">;
   /** The node's internals, for tests and the simulator. */
-  readonly inside: { readonly store: Store; readonly cluster: ClusterNode | undefined };
+  readonly inside: { readonly store: Store; readonly cluster: ClusterNode };
   /** Reports not ready and refuses new operations. Resolves when those in flight have ended. */
   drain(): Promise<void>;
   /** After `drain`: everything on disk, files closed, lock released. */
@@ -77,26 +69,27 @@ export interface Node {
  */
 export async function startNode(config: Config, makePorts: () => NodePorts): Promise<Node> {
   try {
-    return await openNode(config, makePorts());
+    const ports = makePorts();
+    // A node without sockets would wait for its seeds for ever.
+    return await openNode(ports.peers === undefined ? { ...config, seeds: [] } : config, ports);
   } catch (error) {
     throw startError(error);
   }
 }
 
 async function openNode(config: Config, ports: NodePorts): Promise<Node> {
-  const { disk, clock, random } = ports;
-  const isAlone = config.seeds.length === 0 || ports.peers === undefined;
+  const { disk, clock, random, peers = NO_SOCKETS } = ports;
+  const isAlone = config.seeds.length === 0;
   const note = `node ${config.nodeId}`;
   const { partitions, forkCluster } = config;
-  const asking = ports.peers && refuseOtherVersions(config, ports, ports.peers.transport);
+  const asking = refuseOtherVersions(config, ports, peers.transport);
   if (asking !== undefined) await asking;
   const directory = DataDirectory.open(disk, clock, random, note, partitions, isAlone, forkCluster);
   let bootstrap: ClusterBootstrap | undefined;
   let store: Store | undefined;
   try {
-    if (ports.peers !== undefined)
-      bootstrap = new ClusterBootstrap(config, ports, ports.peers, directory);
-    const formed = await bootstrap?.findCluster();
+    bootstrap = new ClusterBootstrap(config, ports, peers, directory);
+    const formed = await bootstrap.findCluster();
     const retention = new Retention();
     const owner = { ...directory.logOwner, wasClean: directory.wasClean };
     // The lost writes come from the other replicas, if there are any.
@@ -125,15 +118,14 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
 
 /**
  * The layouts from the local disk or else from the cluster that was found or founded. They are durable before they are
- * announced. A node without peers has none.
+ * announced.
  */
 async function layoutsOf(
   store: Store,
   logger: Logger,
-  bootstrap: ClusterBootstrap | undefined,
+  bootstrap: ClusterBootstrap,
   found: LayoutState | undefined,
-): Promise<LayoutState | undefined> {
-  if (bootstrap === undefined) return undefined;
+): Promise<LayoutState> {
   const stored = readLayouts(store, logger);
   await bootstrap.refuseLivingOriginal(stored);
   if (stored !== undefined && !bootstrap.hasLostOthers(stored)) return stored;
@@ -143,8 +135,8 @@ async function layoutsOf(
 }
 
 /** Refuses the data of a node that has left or was removed, because the cluster has moved on from it. */
-function refuseGone(layouts: LayoutState | undefined, self: string): void {
-  const version = layouts?.removed.get(self);
+function refuseGone(layouts: LayoutState, self: string): void {
+  const version = layouts.removed.get(self);
   if (version === undefined) return;
   throw new HutchError(
     "data-refused",
@@ -218,13 +210,10 @@ interface NodeParts {
   readonly alive: AliveMark;
 }
 
-/** The parts that serve requests: those of a cluster node, or the subset that a single node needs. */
-type Core = Pick<ClusterNode, "local" | "clients" | "links" | "mechanisms" | "tombstones">;
-
 async function assemble(
   parts: NodeParts,
-  bootstrap: ClusterBootstrap | undefined,
-  layouts: LayoutState | undefined,
+  bootstrap: ClusterBootstrap,
+  layouts: LayoutState,
 ): Promise<Node> {
   const { config, ports, store, retention } = parts;
   // Each event happens once, and a listener that registers later is notified too.
@@ -232,19 +221,15 @@ async function assemble(
   const ending = Promise.withResolvers<void>();
   store.onFailure(failure.resolve);
   const metrics = new Metrics();
-  const cluster = layouts && (await bootstrap?.enter(store, layouts, metrics));
-  if (cluster === undefined) await forgetForests(store);
-  const { local, clients, links, mechanisms, tombstones } = cluster ?? coreAlone(parts);
-  const admin = new Admin(local, metrics, tombstones, cluster);
-  for (const part of [cluster, bootstrap, clients.listing]) part?.defineMetrics(metrics);
+  const cluster = await bootstrap.enter(store, layouts, metrics);
+  const { local, clients, links, mechanisms, others, cursors, scripts, channels } = cluster;
+  const admin = new Admin(cluster, metrics);
+  for (const part of [cluster, bootstrap, clients.listing, channels]) part.defineMetrics(metrics);
   local.events.failed.on(failure.resolve);
   local.events.gone.on(ending.resolve);
   retention.nowMs = () => local.nowMs();
-  if (cluster !== undefined) retention.mayScrub = () => local.work.pace.share >= SCRUB_SHARE_MIN;
-  const { cursors, scripts, channels } = cluster ?? sharedAlone(ports);
-  channels.defineMetrics(metrics);
-  const others = cluster?.others;
-  const neighbours = (): string[] => (ports.sharesAddress && others?.namesOnThisHost()) || [];
+  retention.mayScrub = () => local.work.pace.share >= SCRUB_SHARE_MIN;
+  const neighbours = (): string[] => (ports.sharesAddress ? others.namesOnThisHost() : []);
   const memoryWatch = new MemoryWatch(config, ports.clock, store, clients);
   const services = httpServices(
     appOptionsOf(parts, memoryWatch, {
@@ -262,7 +247,7 @@ async function assemble(
   const app = appOn(services);
   local.events.deadRemoved.on((names) => services.audit.removedAutomatically(names));
   parts.alive.start();
-  if (cluster !== undefined) local.data.state.expectAllAmendments();
+  local.data.state.expectAllAmendments();
   local.data.state.start();
   mechanisms.start();
   await recoverBucketsAtStart(local);
@@ -283,8 +268,8 @@ async function assemble(
     close: async () => {
       stopSampling();
       admin.close();
-      await cluster?.close();
-      bootstrap?.close();
+      await cluster.close();
+      bootstrap.close();
       await closeNode(parts, local);
     },
     onFailure: (listener) => void failure.promise.then(listener),
@@ -307,29 +292,6 @@ function startSampling(
     history.stop();
     memoryWatch.stop();
   };
-}
-
-/** The core of a single node: only the mechanisms that one replica needs. */
-function coreAlone(parts: NodeParts): Core {
-  const { config: settings, ports, directory, store } = parts;
-  const { nodeId, q } = directory.identity;
-  const config = nodeConfigOf(settings, nodeId);
-  const views = new ViewHolder(viewOfOne(config.self, config.clientAddress, q));
-  const stages = ports.scheduleFlush && new Stages(ports.clock, ports.scheduleFlush);
-  const local = new LocalNode({
-    ...ports,
-    stages,
-    store,
-    config,
-    directory,
-    views,
-    peers: NO_PEERS,
-  });
-  const tombstones = new Tombstones(local);
-  const clients = new ClientRequests(local, new BucketExchange(local));
-  const links = new Links(local, clients, tombstones);
-  const mechanisms = new MechanismList([clients, tombstones, links]);
-  return { local, clients, links, mechanisms, tombstones };
 }
 
 function appOptionsOf(

@@ -1,7 +1,7 @@
 /** A node of a cluster: constructs its mechanisms in dependency order, and routes peer requests to them. */
 import type { Metrics } from "../base/telemetry/metrics.ts";
 import type { Waiter } from "../base/concurrency/waiter.ts";
-import type { Datagrams } from "../ports/transport.ts";
+import type { PeerPorts } from "../ports/transport.ts";
 import { OtherNodes } from "./interface/admin/other-nodes.ts";
 import { Strain } from "./interface/admin/strain.ts";
 import { SharedCursors } from "./whole-buckets/listing/shared-cursors.ts";
@@ -38,6 +38,8 @@ import { SharedChannels } from "./whole-buckets/broadcast/shared-channels.ts";
 
 export class ClusterNode {
   readonly local: LocalNode;
+  /** No other node can join, so the layout never changes. */
+  readonly staysAlone: boolean;
   readonly clocks: ClockCheck;
   readonly tombstones: Tombstones;
   readonly antiEntropy: AntiEntropy;
@@ -61,10 +63,11 @@ export class ClusterNode {
   constructor(
     node: LocalNode,
     peers: PeerClient,
-    datagrams: Datagrams,
+    { datagrams, staysAlone = false }: PeerPorts,
     load: OwnLoad,
     clocks: ClockCheck,
   ) {
+    this.staysAlone = staysAlone;
     this.clocks = clocks;
     this.local = node;
     this.peers = peers;
@@ -88,7 +91,8 @@ export class ClusterNode {
     );
     node.work.stages.checkPause = () => membership.guard.check();
     const lease = new WriteLease(node);
-    const clients = new ClientRequests(node, buckets, membership.guard, layouts, lease);
+    const changeable = staysAlone ? undefined : layouts;
+    const clients = new ClientRequests(node, buckets, membership.guard, changeable, lease);
     this.links = new Links(node, clients, this.tombstones);
     node.data.state.afterDamage(LAYOUT, () => saveLayouts(node.store, layouts.current));
     node.data.state.afterDamage(BUCKETS, () => healBucketTable(node, buckets));
@@ -121,11 +125,10 @@ export class ClusterNode {
       this.cursors,
       this.scripts,
       { topics: missedTopics(node, antiEntropy.answers, clients.feed.clock) },
-      // `node.ts` stops the channels and defines their metrics, also for a lone node.
+      // `node.ts` stops the channels and defines their metrics.
       { topics: this.channels.topics },
     ]);
-    const { topics } = this.mechanisms;
-    this.handler = new NodePeerHandler(node, clients, handoff, membership, topics);
+    this.handler = new NodePeerHandler(node, clients, handoff, membership, this.mechanisms.topics);
   }
 
   get view(): ClusterView {

@@ -33,7 +33,7 @@ import { type Hello, VERSIONS } from "../cluster/peers/peer-protocol.ts";
 import { NO_CLUSTER } from "../cluster/peers/peer-refusal.ts";
 import { PeerServer } from "../cluster/peers/peer-server.ts";
 import { traceAnswer } from "../cluster/peers/peer-trace.ts";
-import { firstView } from "../cluster/local/view/alone.ts";
+import { firstView } from "../cluster/local/view/first-view.ts";
 import { ViewHolder } from "../cluster/local/view/view-holder.ts";
 import type { Config } from "../config.ts";
 import { type NodeId, REFUTATIONS } from "../gossip/member.ts";
@@ -218,7 +218,7 @@ export class ClusterBootstrap implements PeerHandler {
     const cluster = new ClusterNode(
       local,
       peers,
-      this.#links.datagrams,
+      this.#links,
       new OwnLoad(local, this.#ports, metrics),
       this.#clocks,
     );

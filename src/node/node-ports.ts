@@ -24,7 +24,7 @@ export interface NodePorts extends StorePorts {
   readonly tracer?: Tracer;
   /** If omitted, the node never sheds load under memory pressure. */
   readonly memory?: MemoryPressure;
-  /** Bound to the node's peer address. If omitted, the node is always a cluster of one. */
+  /** Bound to the node's peer address. If omitted, the node ignores its seeds, and reaches no other node. */
   readonly peers?: PeerPorts;
   /** The nodes of this host share one client address, as under `hutch serve --cores`. */
   readonly sharesAddress?: boolean;

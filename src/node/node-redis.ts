@@ -2,33 +2,17 @@
 import type { Config } from "../config.ts";
 import type { HttpServices } from "../http/exchange/services.ts";
 import { CommandGate } from "../http/gate/command-gate.ts";
-import type { NodePorts } from "./node-ports.ts";
 import { redisBucketsOf } from "./node-config.ts";
-import type { CommandWorld } from "../redis/bucket-commands.ts";
 import type { RespNode } from "../redis/connection/resp-connection.ts";
 import { Keyspace } from "../redis/connection/keyspace.ts";
 import { OpenRuns } from "../redis/connection/open-runs.ts";
 import { TurnWork } from "../redis/limits/turn-work.ts";
 import { TurnEnd } from "../redis/connection/turn-end.ts";
 import { wholeBytesMax } from "../quorum/whole-value.ts";
-import { Channels } from "../redis/pubsub/channels.ts";
-import { NumberedCursors, type ScanCursors } from "../redis/scan-cursors.ts";
-import { Scripts } from "../redis/scripts.ts";
+import type { ScanCursors } from "../redis/scan-cursors.ts";
 
 /** The allowance for a command's name and other arguments, in addition to the largest value. */
 const WORDS_BYTES_MAX = 1024 * 1024;
-
-type Shared = Pick<CommandWorld, "cursors" | "scripts" | "channels">;
-
-/** The single-node versions of the state that the nodes of a cluster share. */
-export function sharedAlone(ports: NodePorts): Shared {
-  const { logger, memory } = ports;
-  return {
-    cursors: new NumberedCursors(ports),
-    scripts: new Scripts(memory),
-    channels: new Channels(logger),
-  };
-}
 
 export function respNodeOf(config: Config, services: HttpServices, cursors: ScanCursors): RespNode {
   const store = services.kv.redis;

@@ -129,6 +129,8 @@ export interface Transport {
 export interface PeerPorts {
   readonly transport: Transport;
   readonly datagrams: Datagrams;
+  /** Nothing is bound, so no other node can join. */
+  readonly staysAlone?: boolean;
   /** The names of the current cluster keys, of which the first encrypts. */
   readonly keyNames?: () => readonly string[];
   /** The name of a cluster key that this node lacks, and with which gossip has recently arrived. */

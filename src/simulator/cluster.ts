@@ -166,7 +166,7 @@ export class SimCluster {
         life.node = node;
         node.onFailure((error) => this.failed(index, life, error));
         node.onGone(() => void this.leaves(index, life, node));
-        node.inside.cluster?.local.events.layoutsChanged.on(() =>
+        node.inside.cluster.local.events.layoutsChanged.on(() =>
           this.layoutChangesMs.push(this.nowMs),
         );
       },
@@ -464,9 +464,7 @@ export class SimCluster {
 
   /** A node's part in the cluster, from inside. */
   clusterOf(index: number): ClusterNode {
-    const { cluster } = this.node(index).inside;
-    if (cluster === undefined) throw this.broken(`${this.names[index]} is alone`);
-    return cluster;
+    return this.node(index).inside.cluster;
   }
 
   private seesAllServing(index: number): boolean {

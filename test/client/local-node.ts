@@ -19,7 +19,7 @@ export interface LocalNode {
 /** @param fsync a strong bucket refuses "os" */
 export async function startLocalNode(fsync: string = "os"): Promise<LocalNode> {
   const dataDir = mkdtempSync(join(tmpdir(), "hutch-client-"));
-  const { config } = loadConfig({ environment: {}, flags: { fsync } as never });
+  const { config } = loadConfig({ environment: {}, flags: { fsync, partitions: "16" } });
   const node = await startNode(config, () => createBunPorts({ dataDir, logger: silentLogger }));
   const lines: string[] = [];
   return {

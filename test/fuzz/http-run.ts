@@ -22,6 +22,7 @@ import {
 
 /** What is asked for may be reserved, or a state from the future that a client brings. */
 const DOCUMENTED = new Set(["not-implemented", "clock-skew", "session-unsatisfied"]);
+const JOB_MS = 100;
 const TOKENS_MAX = 8;
 const BYTES_SHOWN = 300;
 const EVENT_STREAM = "text/event-stream";
@@ -75,6 +76,8 @@ export class HttpRun {
     const answer = this.sim.world.runUntil(answerOf(this.sim, web));
     const { status } = answer;
     this.byStatus.set(status, (this.byStatus.get(status) ?? 0) + 1);
+    // The writes of a job must not count as those of the next request.
+    if (status === 202) this.sim.world.run(JOB_MS);
     if (status < 400) return this.keepTokens(answer);
     const complaint =
       complaintOn(answer, request.method) ??

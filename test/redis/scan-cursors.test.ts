@@ -7,7 +7,6 @@ import { KeyCursors } from "../../src/redis/key-cursors.ts";
 import { manyKeysCommand } from "../../src/redis/many-keys.ts";
 import { AHEAD_MS_MAX } from "../../src/redis/names-ahead.ts";
 import { NumberedCursors } from "../../src/redis/scan-cursors.ts";
-import { sharedAlone } from "../../src/node/node-redis.ts";
 
 const keysOf = (count: number, prefix = "key"): string[] =>
   Array.from({ length: count }, (_, at) => prefix + String(at).padStart(4, "0"));
@@ -30,8 +29,11 @@ class Server {
   restart(seed: string): void {
     const onShortage = (release: () => void) => this.releases.push(release);
     const memory = { limitBytes: 64 * 1024 * 1024, onShortage };
-    const { cursors } = sharedAlone({ clock: this.clock, random: new Prng(seed), memory } as never);
-    this.numbers = cursors as NumberedCursors;
+    this.numbers = new NumberedCursors({
+      clock: this.clock,
+      random: new Prng(seed),
+      memory,
+    } as never);
   }
 
   async list(bucket: string, { prefix, start, limit }: ListRequest) {

@@ -4,6 +4,7 @@
  *   n1 n2 n3   a cluster with TLS, tokens and a key. n1 was killed, n2 was stopped, n3 was away before both: they hold hints for it
  *   far        a cluster of one node that shares the bucket `linked` with them; each side has writes that the other lacks
  *   alone      a node that was started as it is
+ *   embedded   a node of `startNode`, without peer ports
  */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +22,7 @@ import {
 } from "./cluster.ts";
 import { type BucketContents, contentsOf, showContents } from "./contents.ts";
 import { createLateBuckets, type FencingTokens, writeKinds, writeLateKinds } from "./kinds.ts";
-import { keysIn, readsOf, sendTo } from "./reads.ts";
+import { type KeyRead, keysIn, readsOf, type Send, sendTo } from "./reads.ts";
 
 /** Small, so that a few hundred keys make several tables in several levels; quick, so that the tests are. */
 const SETTINGS = {
@@ -92,6 +93,12 @@ export interface Made {
   readonly origins?: { readonly near: string; readonly far: string };
 }
 
+/** `embedded.json` */
+export interface Embedded extends Required<Pick<Made, "atMs" | "cartContext" | "fencingTokens">> {
+  readonly contents: readonly BucketContents[];
+  readonly reads: readonly KeyRead[];
+}
+
 const randomBytes = (length: number): Uint8Array<ArrayBuffer> =>
   crypto.getRandomValues(new Uint8Array(length));
 
@@ -108,6 +115,7 @@ export async function makeData(checkout: string, directory: string): Promise<voi
   };
   writeFileSync(join(directory, "made.json"), `${JSON.stringify(made, null, 1)}\n`);
   await makeAlone(checkout, directory);
+  await makeEmbedded(checkout, directory);
 }
 
 /** Keys, tokens, certificates, and a configuration for each node that names them. */
@@ -343,6 +351,28 @@ async function writeLate(ask: Ask): Promise<void> {
 
 function noteContents(directory: string, name: string, contents: readonly BucketContents[]): void {
   writeFileSync(join(directory, name), showContents(contents));
+}
+
+export async function makeEmbedded(checkout: string, directory: string): Promise<void> {
+  const release = (await import(join(checkout, "src", "index.ts"))) as typeof Hutch;
+  const flags = { diskReserveBytes: SETTINGS["disk-reserve"] };
+  const { config } = release.loadConfig({ environment: {}, flags });
+  const options = { dataDir: join(directory, "embedded"), logger: release.silentLogger };
+  const node = await release.startNode(config, () => release.createBunPorts(options));
+  const send: Send = async (path, init) =>
+    node.app.fetch(new Request(`http://localhost${path}`, init));
+  const ask = askWith(send);
+  try {
+    const { cartContext } = await writeEarly(ask);
+    const fencingTokens = await writeKinds(ask);
+    const contents = await contentsOf(getWith(ask));
+    const reads = await readsOf(send, keysIn(contents));
+    const made: Embedded = { atMs: Date.now(), cartContext, fencingTokens, contents, reads };
+    writeFileSync(join(directory, "embedded.json"), JSON.stringify(made));
+  } finally {
+    await node.drain();
+    await node.close();
+  }
 }
 
 async function makeAlone(checkout: string, directory: string): Promise<void> {

@@ -1,9 +1,10 @@
 /** Every kind of bucket and value that a release has stored keeps its contents and its behaviour in this version. */
 import { describe, expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { askWith, jsonBody, NODES } from "./cluster.ts";
-import type { Made } from "./data-maker.ts";
+import { contentsOf, lossesIn } from "./contents.ts";
+import type { Embedded, Made } from "./data-maker.ts";
 import { CHUNKED_BYTES, compressible, type FencingTokens, RETRIED } from "./kinds.ts";
 import { isWhole, OpenedCluster } from "./opened.ts";
 import { type KeyRead, readsOf, type Send, sendTo, unexpiredReads } from "./reads.ts";
@@ -51,6 +52,25 @@ describe.each(releases)("release $name", ({ release }) => {
     world.runUntil(expectKindsUsable(send));
     world.runUntil(expectHigherTokens(send, made.fencingTokens));
   });
+
+  if (existsSync(join(release, "embedded")))
+    test("a node of startNode has every key and value, and its clients go on", () => {
+      const embedded = jsonOf<Embedded>("embedded.json");
+      const cluster = new OpenedCluster(release, embedded.atMs);
+      const { world } = cluster;
+      cluster.start("embedded");
+      cluster.waitFor("embedded", "/readyz");
+      const send = cluster.sendTo("embedded");
+      const found = world.runUntil(contentsOf(cluster.get("embedded")));
+      expect(lossesIn(found, embedded.contents)).toEqual([]);
+      expect(world.runUntil(readsOf(send, embedded.reads))).toEqual([...embedded.reads]);
+      world.runUntil(expectRetriesRecognized(send));
+      world.runUntil(expectKindsUsable(send));
+      world.runUntil(expectHigherTokens(send, embedded.fencingTokens));
+      const headers = { "X-Causal-Context": embedded.cartContext };
+      cluster.ask("embedded", "/v1/kv/siblings/cart", { method: "PUT", body: "all", headers });
+      expect(cluster.ask("embedded", "/v1/kv/siblings/cart").text).toBe("all");
+    });
 
   test("linked clusters resume, and exchange the writes that each has missed", () => {
     const cluster = open(NODES);

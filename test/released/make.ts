@@ -10,6 +10,7 @@
  *   n1 n2 n3       data directories of a cluster (`data-maker.ts`), with a snapshot in each
  *   n1.toml ...    configuration with every knob, and the files that it names: tokens, certificates for a hundred years, the cluster's key
  *   alone          data directory of a node that had no others
+ *   embedded       data directory of `startNode` without peer ports, from 0.12.0 on; `embedded.json` has its keys and values
  *   far            data directory of a node whose cluster shares a linked bucket with n1, n2 and n3
  *   backup         `hutch snapshot save`, and a table of `hutch export`; large files are compressed
  *   absent ...     the state of operations, and the folders of `hutch init` (`operations.ts`)

@@ -13,6 +13,8 @@ import { rethrow } from "../harness/parts/open-store.ts";
 // A node imports this on demand, and virtual time cannot wait for a module to load.
 import "../../src/http/openapi.ts";
 
+const FIRST_TREES_MS = 100;
+
 export class NodeOnSim {
   readonly world: SimWorld;
   readonly machine: SimNode;
@@ -31,13 +33,15 @@ export class NodeOnSim {
     this.ports = ports;
     this.config = loadConfig({
       environment: {},
-      flags: { diskReserveBytes: "4KiB", ...flags } as never,
+      flags: { diskReserveBytes: "4KiB", partitions: "16", ...flags } as never,
     }).config;
     this.world = new SimWorld(seed, {
       jobs: createNodeJobs(compression),
     });
     this.machine = this.world.node("n1", { offsetMs: 0, driftPpm: 0 });
     this.node = this.start();
+    // A new node saves its hash trees in the background, and a test must not take that for the work of its request.
+    this.world.run(FIRST_TREES_MS);
   }
 
   start(): Node {

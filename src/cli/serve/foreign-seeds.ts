@@ -30,7 +30,6 @@ export async function warnOfForeignSeeds(
   ready: Promise<void>,
 ): Promise<void> {
   const { cluster } = node.inside;
-  if (cluster === undefined) return;
   const { addresses } = cluster.membership;
   let hasWarnedOfRefusal = false;
   for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {

@@ -53,7 +53,7 @@ export class Neighbour {
 
   async #patience(): Promise<void> {
     do await Bun.sleep(PATIENCE_MS);
-    while (this.#node.inside.cluster?.view.isMember !== true);
+    while (!this.#node.inside.cluster.view.isMember);
   }
 
   /**
@@ -63,7 +63,6 @@ export class Neighbour {
    */
   async tellHost(): Promise<void> {
     const { cluster } = this.#node.inside;
-    if (cluster === undefined) return;
     const { id } = cluster.local;
     for (let pauseMs = LOOK_EVERY_MS; ; await Bun.sleep(pauseMs)) {
       const own = cluster.layouts.current.newest.members.find((member) => member.id === id);

@@ -21,7 +21,7 @@ export function warnOfOverruledSettings(
 
 function warnOfMovedZone(node: Node, config: Config, logger: Logger, isShared: boolean): void {
   const { cluster } = node.inside;
-  const own = cluster?.layouts.current.newest.members.find(({ id }) => id === cluster.local.id);
+  const own = cluster.layouts.current.newest.members.find(({ id }) => id === cluster.local.id);
   if (own === undefined) return;
   const movesHost = isShared && own.zone.host === SETTINGS.host.default;
   const parts = movesHost ? (["dc", "rack"] as const) : (["dc", "rack", "host"] as const);
@@ -41,7 +41,7 @@ function warnOfMovedZone(node: Node, config: Config, logger: Logger, isShared: b
 /** A node without the setting gets no warning, because `hutch layout stage` is the usual way to change a weight. */
 function warnOfOtherWeight(node: Node, { config, origins }: LoadedConfig, logger: Logger): void {
   const { cluster } = node.inside;
-  const own = cluster?.layouts.current.newest.members.find(({ id }) => id === cluster.local.id);
+  const own = cluster.layouts.current.newest.members.find(({ id }) => id === cluster.local.id);
   if (own === undefined || own.weight === config.weight || origins.weight === "default") return;
   logger.warn("weight_differs_from_layout", {
     configured: config.weight,
@@ -57,7 +57,7 @@ function warnOfFixedPartitions(
   { config, origins }: LoadedConfig,
   logger: Logger,
 ): void {
-  const actual = node.inside.cluster?.layouts.current.newest.q ?? config.partitions;
+  const actual = node.inside.cluster.layouts.current.newest.q;
   if (actual === config.partitions || /^(default$|preset )/.test(origins.partitions)) return;
   logger.warn("partitions_differ_from_cluster", {
     configured: config.partitions,

@@ -3,9 +3,8 @@ import { describe, expect, test } from "bun:test";
 import type { PeerClient } from "../../../src/cluster/peers/peer-client.ts";
 import type { Hello } from "../../../src/cluster/peers/peer-protocol.ts";
 import { SeedSearch } from "../../../src/cluster/membership/seed-search.ts";
-import { viewOfOne } from "../../../src/cluster/local/view/alone.ts";
 import { ViewHolder } from "../../../src/cluster/local/view/view-holder.ts";
-import { makeLocalNode } from "../../harness/parts/local-node.ts";
+import { viewOfOne, makeLocalNode } from "../../harness/parts/local-node.ts";
 import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 import { ZONE } from "../../harness/parts/scan-cluster.ts";
 

@@ -1,4 +1,5 @@
 /** A real `LocalNode` in the simulated world, for a mechanism that a test makes by itself: everything is as for a node alone, unless the test says otherwise. */
+import { rejectLater } from "../../../src/base/concurrency/waiter.ts";
 import { hex } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Store } from "../../../src/storage/store.ts";
@@ -8,8 +9,12 @@ import type {
   NodeDirectory,
   NodeIdentity,
 } from "../../../src/cluster/local/node/node-config.ts";
-import { NO_PEERS, viewOfOne } from "../../../src/cluster/local/view/alone.ts";
+import type { ClusterView } from "../../../src/cluster/local/view/cluster-view.ts";
+import { firstView } from "../../../src/cluster/local/view/first-view.ts";
 import { ViewHolder } from "../../../src/cluster/local/view/view-holder.ts";
+import { PeerError, type PeerReply, type Peers } from "../../../src/cluster/peers/peer-messages.ts";
+import { LayoutState } from "../../../src/ring/layout-state.ts";
+import type { LayoutMember } from "../../../src/ring/layout.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
 import { ManualClock } from "../fakes/manual-clock.ts";
 import { strictJobs } from "./open-store.ts";
@@ -77,6 +82,25 @@ export function makeLocalNode(changes: LocalNodeChanges): LocalNode {
     },
   });
 }
+
+/** The view of a node that serves all partitions alone. */
+export function viewOfOne(self: LayoutMember, clientAddress: string, q: number): ClusterView {
+  const layout = { version: 1, q, n: 1, members: [self], owners: new Uint16Array(q) };
+  return firstView(LayoutState.first(layout), self, clientAddress, 0, "serving");
+}
+
+export const NO_PEERS: Peers = {
+  send: (node, _request, _timeoutMs, _priority, waiter) =>
+    rejectLater(waiter, new PeerError("not-sent", "unreachable", node)),
+  call: (node): Promise<PeerReply> =>
+    Promise.reject(new PeerError("not-sent", "unreachable", node)),
+  isReachable: () => false,
+  isConnectionRefused: () => true,
+  versionsOf: () => undefined,
+  latencyP95Ms: () => undefined,
+  latencyMeanMs: () => 0,
+  delayOf: () => undefined,
+};
 
 /** For mechanisms that store nothing. */
 function emptyStore(): Store {

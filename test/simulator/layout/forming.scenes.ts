@@ -273,7 +273,7 @@ export function goneBeforeFounding(seed: number) {
   cluster.crash(3);
   cluster.start(1);
   cluster.waitFor("the founder has started", () => cluster.isStarted(0), 30_000);
-  const { version, members } = cluster.node(0).inside.cluster!.view.layout;
+  const { version, members } = cluster.node(0).inside.cluster.view.layout;
   expect([version, ...members.map(({ name }) => name).sort()]).toEqual([1, "n1", "n2", "n3"]);
 }
 

@@ -1,6 +1,6 @@
 /**
  * The administration of a node, for the REST API and `/metrics`: its view of the cluster (`cluster-report.ts`), layout
- * changes (`layout-operations.ts`), storage and maintenance. A single node reports only on itself.
+ * changes (`layout-operations.ts`), storage and maintenance.
  */
 import type { NodeTrouble } from "../../../base/node-trouble.ts";
 import { formatOffsetMs } from "../../../base/text/spellings.ts";
@@ -31,14 +31,17 @@ import { LayoutOperations } from "./layout-operations.ts";
 import { NodeSnapshots } from "./node-snapshots.ts";
 import { ScaleReport } from "./scale-report.ts";
 import { defineStoreMetrics } from "./store-metrics.ts";
-import { Strain } from "./strain.ts";
-import { repairNow, repairReport, scrubAlone, scrubAndHeal } from "./upkeep.ts";
+import type { Strain } from "./strain.ts";
+import { repairNow, repairReport, scrubAndHeal } from "./upkeep.ts";
 import { Transfers } from "./transfers.ts";
 import type { JoinAdmission } from "../../membership/layout/join-admission.ts";
 import type { TransferMeter } from "../../membership/layout/transfer-meter.ts";
 
-/** The mechanisms that a single node does not have. */
-export interface ClusterMechanisms {
+/** The parts of `ClusterNode` that it reports on and controls. */
+interface ClusterMechanisms {
+  readonly local: LocalNode;
+  readonly staysAlone: boolean;
+  readonly tombstones: Tombstones;
   readonly antiEntropy: AntiEntropy;
   readonly clocks: ClockCheck;
   readonly layouts: LayoutManager;
@@ -66,35 +69,23 @@ export class Admin {
   readonly #node: LocalNode;
   readonly #cutOff: CutOff;
   readonly #metrics: Metrics;
-  readonly #tombstones: Tombstones;
-  readonly #cluster: ClusterMechanisms | undefined;
+  readonly #cluster: ClusterMechanisms;
 
-  /** @param cluster omitted on a single node */
-  constructor(
-    node: LocalNode,
-    metrics: Metrics,
-    tombstones: Tombstones,
-    cluster?: ClusterMechanisms,
-  ) {
+  constructor(cluster: ClusterMechanisms, metrics: Metrics) {
+    const { local: node, staysAlone } = cluster;
     this.#node = node;
     this.#cutOff = new CutOff(node);
     this.#metrics = metrics;
-    this.#tombstones = tombstones;
     this.#cluster = cluster;
-    this.strain = cluster?.strain ?? new Strain(node);
-    this.report = new ClusterReport(node, this.strain, cluster?.membership.gossip);
-    this.scale = new ScaleReport(node, cluster?.load);
+    this.strain = cluster.strain;
+    this.report = new ClusterReport(node, this.strain, cluster.membership.gossip);
+    this.scale = new ScaleReport(node, staysAlone ? undefined : cluster.load);
     this.jobs = new AdminJobs(node);
-    this.layout = new LayoutOperations(
-      node,
-      this.report,
-      this.jobs,
-      cluster?.layouts,
-      cluster?.joins,
-    );
+    const layouts = staysAlone ? undefined : cluster.layouts;
+    this.layout = new LayoutOperations(node, this.report, this.jobs, layouts, cluster.joins);
     this.snapshots = new NodeSnapshots(node, this.jobs);
     this.backups = new BackupTimes(node);
-    this.transfers = new Transfers(node, this.report, cluster?.transferMeter);
+    this.transfers = new Transfers(node, this.report, cluster.transferMeter);
     metrics.gauge(
       "hutch_partitions_incomplete",
       "Partitions of which a replica is down, catching up or being rebuilt",
@@ -130,11 +121,11 @@ export class Admin {
   /** A node that refuses writes is still ready: reads continue, and so do writes through other nodes. */
   readiness() {
     const { failure, refusal } = this.#node.store;
-    const phase = this.#cluster === undefined ? undefined : phaseOf(this.#node);
+    const phase = phaseOf(this.#node);
     const { isOutvoted, offsetMs } = this.#node.time.trusted;
     const checks = {
       storage: failure === undefined ? "ok" : failure.message,
-      ...(phase === undefined ? {} : { cluster: phase === "serving" ? "ok" : phase }),
+      cluster: phase === "serving" ? "ok" : phase,
       ...(isOutvoted && { clock: `${formatOffsetMs(offsetMs)} the majority` }),
       lifecycle: this.report.isDraining ? "draining" : "ok",
     };
@@ -151,8 +142,8 @@ export class Admin {
   clockFacts(): Pick<SelfFacts, "skewedClocks" | "distantClock" | "clockStepMs"> {
     const { isWrong, isOutvoted, offsetMs } = this.#node.time.trusted;
     const isStepped = isWrong && !isOutvoted;
-    const skewedClocks = this.#cluster?.clocks.skewed() ?? [];
-    const distantClock = this.#cluster?.clocks.distant();
+    const skewedClocks = this.#cluster.clocks.skewed();
+    const distantClock = this.#cluster.clocks.distant();
     return {
       skewedClocks,
       ...(distantClock && { distantClock }),
@@ -161,8 +152,8 @@ export class Admin {
   }
 
   collectionFacts(): Pick<SelfFacts, "collectionHeldUp" | "quarantinedKeys"> {
-    const collectionHeldUp = this.#cluster?.horizon.heldUp();
-    const quarantinedKeys = this.#tombstones.suspects.quarantine.held.count;
+    const collectionHeldUp = this.#cluster.horizon.heldUp();
+    const quarantinedKeys = this.#cluster.tombstones.suspects.quarantine.held.count;
     return {
       ...(collectionHeldUp !== undefined && { collectionHeldUp }),
       ...(quarantinedKeys > 0 && { quarantinedKeys }),
@@ -183,16 +174,16 @@ export class Admin {
 
   removalFacts(): Pick<SelfFacts, "removeDeadAfterMs" | "removal" | "pastRemovals"> {
     const { removeDeadAfterMs } = this.#node.config;
-    const pastRemovals = this.#cluster?.removal.log.recent() ?? [];
+    const pastRemovals = this.#cluster.removal.log.recent();
     const past = pastRemovals.length > 0 ? { pastRemovals } : {};
     if (removeDeadAfterMs === 0) return past;
-    const removal = this.#cluster?.removal.pending();
+    const removal = this.#cluster.removal.pending();
     return { removeDeadAfterMs, ...(removal && { removal }), ...past };
   }
 
   joinFacts(): Pick<SelfFacts, "waitingJoins" | "earlyReplacements"> {
-    const waitingJoins = this.#cluster?.joins.waiting() ?? [];
-    const earlyReplacements = this.#cluster?.joins.early.waiting() ?? [];
+    const waitingJoins = this.#cluster.joins.waiting();
+    const earlyReplacements = this.#cluster.joins.early.waiting();
     return {
       ...(waitingJoins.length > 0 && { waitingJoins }),
       ...(earlyReplacements.length > 0 && { earlyReplacements }),
@@ -205,20 +196,19 @@ export class Admin {
 
   /** The state of anti-entropy. */
   repair(): Omit<RepairSummary, "jobs"> {
-    return this.#cluster === undefined ? {} : repairReport(this.#node, this.#cluster.antiEntropy);
+    return this.#cluster.staysAlone ? {} : repairReport(this.#node, this.#cluster.antiEntropy);
   }
 
   /** The known corruption on disk. */
   scrub(): Readonly<Record<string, unknown>> {
-    const { quarantinedTables, lostRanges } = this.#node.store.stats();
-    const known = { quarantinedTables, lostRanges };
-    if (this.#cluster === undefined) return known;
-    return { ...known, ...this.#node.store.scrubProgress, ...this.#cluster.healer.report() };
+    const { store } = this.#node;
+    const { quarantinedTables } = store.stats();
+    return { quarantinedTables, ...store.scrubProgress, ...this.#cluster.healer.report() };
   }
 
   /** The quarantined suspect records, identified by their internal keys in hex. */
   suspects(): readonly { readonly key: Uint8Array }[] {
-    const { quarantine } = this.#tombstones.suspects;
+    const { quarantine } = this.#cluster.tombstones.suspects;
     return quarantine
       .list(SUSPECTS_SHOWN_MAX)
       .map(({ internalKey, sinceMs, broughtBy, record }) => ({
@@ -233,7 +223,7 @@ export class Admin {
 
   async acceptSuspect(id: string): Promise<void> {
     const isHex = /^([0-9a-f]{2})+$/.test(id);
-    if (isHex && (await this.#tombstones.suspects.accept(Uint8Array.fromHex(id)))) return;
+    if (isHex && (await this.#cluster.tombstones.suspects.accept(Uint8Array.fromHex(id)))) return;
     const { name } = this.#node.config.self;
     throw new HutchError(
       "key-not-found",
@@ -260,13 +250,9 @@ export class Admin {
       case "compact":
         return this.#compact(onProgress);
       case "scrub":
-        return cluster === undefined
-          ? scrubAlone(store)
-          : scrubAndHeal(store, cluster.healer, onProgress);
+        return scrubAndHeal(store, cluster.healer, onProgress);
       case "repair":
-        return cluster === undefined
-          ? "a single node has no other replicas to compare with"
-          : repairNow(this.#node, cluster.antiEntropy, onProgress);
+        return repairNow(this.#node, cluster.antiEntropy, onProgress);
       case "drain":
         this.drain();
         return "not ready any more; stop the node when its clients have moved on";
@@ -275,7 +261,7 @@ export class Admin {
 
   /** Collects tombstones first, so that the compaction need not rewrite them. */
   async #compact(onProgress: OnProgress): Promise<string> {
-    const { collected, postponed } = await this.#tombstones.collector.run();
+    const { collected, postponed } = await this.#cluster.tombstones.collector.run();
     const told = `${collected} tombstones are collected, ${postponed} have to wait; `;
     onProgress(HALF, `${told}merging tables`);
     const keptBytes = await this.#node.store.compact();

@@ -48,7 +48,7 @@ export class ClusterReport {
   isDraining = false;
   readonly #node: LocalNode;
   readonly #strain: Strain;
-  readonly #gossip: GossipService | undefined;
+  readonly #gossip: GossipService;
   /** The last response of each node of the current view. */
   readonly #lastReplies = new Map<NodeId, StatusReply>();
   /** Concurrent callers share the running survey. */
@@ -57,8 +57,7 @@ export class ClusterReport {
   readonly #statuses: PacedSurvey<ReadonlyMap<NodeId, StatusReply>>;
   readonly #strains: PacedSurvey<Awaited<ReturnType<Strain["survey"]>>>;
 
-  /** @param gossip undefined on a single node */
-  constructor(node: LocalNode, strain: Strain, gossip: GossipService | undefined) {
+  constructor(node: LocalNode, strain: Strain, gossip: GossipService) {
     this.#node = node;
     this.#strain = strain;
     this.#gossip = gossip;
@@ -108,7 +107,7 @@ export class ClusterReport {
       return {
         ...describe(node),
         state: isLeaving ? ("leaving" as const) : stateOf(node, view),
-        phi: node.id === view.self ? 0 : shownPhi(this.#gossip?.phiOf(node.id) ?? 0),
+        phi: node.id === view.self ? 0 : shownPhi(this.#gossip.phiOf(node.id)),
         incarnation: status?.dataIncarnation ?? 0,
         partitions: partitions.get(node.id) ?? 0,
         keys: status?.keys ?? 0,

@@ -59,7 +59,7 @@ export class LayoutOperations {
   readonly #shownCount = new RecentCount();
   #isClosed = false;
 
-  /** @param layouts undefined on a single node, whose layout cannot change */
+  /** @param layouts undefined on a node that stays alone, whose layout cannot change */
   constructor(
     node: NodeParts,
     report: ClusterReport,
@@ -196,7 +196,7 @@ export class LayoutOperations {
     );
   }
 
-  /** Throws `layout-conflict` on a single node. */
+  /** Throws `layout-conflict` on a node that stays alone. */
   #changeable(): LayoutManager {
     if (this.#layouts !== undefined) return this.#layouts;
     throw conflict("", "the node is a cluster of one; start others with --seeds");

@@ -47,7 +47,7 @@ export class ScaleReport {
   /** Concurrent callers with the same span length share one survey. */
   private readonly surveys = new Map<number, Promise<Answers>>();
 
-  /** @param own undefined on a single node, which cannot scale */
+  /** @param own undefined on a node that stays alone */
   constructor(node: NodeParts, own: OwnLoad | undefined) {
     this.node = node;
     this.own = own;

@@ -44,10 +44,9 @@ export class Strain {
   /** Admission control counts its refusals here. */
   readonly refusals = new LastMinute();
   readonly #node: NodeParts;
-  readonly #delay: OwnDelay | undefined;
+  readonly #delay: OwnDelay;
 
-  /** @param delay omitted on a single node */
-  constructor(node: NodeParts, delay?: OwnDelay) {
+  constructor(node: NodeParts, delay: OwnDelay) {
     this.#node = node;
     this.#delay = delay;
   }
@@ -75,7 +74,7 @@ export class Strain {
     const { clock, id, store } = this.#node;
     const { aside } = this.#node.cluster;
     return {
-      delayMs: Math.round(this.#delay?.ms ?? 0),
+      delayMs: Math.round(this.#delay.ms),
       refusedLastMinute: this.refusals.count(clock.monoMs()),
       deadBytes: store.stats().deadBytes,
       slowNodes: aside.isFaulty(id)

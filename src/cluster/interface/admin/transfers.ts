@@ -15,10 +15,9 @@ import { StopCheck } from "./stop-check.ts";
 export class Transfers {
   readonly #node: LocalNode;
   readonly #report: ClusterReport;
-  readonly #meter: TransferMeter | undefined;
+  readonly #meter: TransferMeter;
 
-  /** @param meter undefined on a single node */
-  constructor(node: LocalNode, report: ClusterReport, meter: TransferMeter | undefined) {
+  constructor(node: LocalNode, report: ClusterReport, meter: TransferMeter) {
     this.#node = node;
     this.#report = report;
     this.#meter = meter;
@@ -38,8 +37,8 @@ export class Transfers {
       votes: config.isDurable && !data.terms.isSilent,
       ...(!config.isDurable && { neverVotes: true }),
       limitBytesPerSecond: work.transfers.bytesPerSecond,
-      handover: this.#meter?.handover,
-      catchUp: this.#meter?.catchUp,
+      handover: this.#meter.handover,
+      catchUp: this.#meter.catchUp,
     };
   }
 
@@ -100,7 +99,7 @@ export class Transfers {
 
   spaceAdvice(full: readonly string[]): string {
     const { view, config } = this.#node;
-    return this.#meter === undefined ? "" : spaceAdvice(view, full, config.n);
+    return spaceAdvice(view, full, config.n);
   }
 
   stopCheck(names: readonly string[]): StopCheck {

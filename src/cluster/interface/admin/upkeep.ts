@@ -45,13 +45,6 @@ function pairsInWords({ done, total, differing, failed }: RepairRound): string {
 /** The share of the job that is reading. The rest is healing. */
 const READING_SHARE = 0.9;
 
-export async function scrubAlone(store: Store): Promise<string> {
-  const { tables, bytes, damaged, postponed } = await store.scrub();
-  if (damaged > 0)
-    throw new HutchError("data-corrupt", `${damaged} of ${tables} tables are damaged`);
-  return unlessPostponed(`tables are sound: ${tables} (${bytes} bytes)`, postponed);
-}
-
 export async function scrubAndHeal(
   store: Store,
   healer: Healer,

@@ -67,7 +67,7 @@ export class ClientRequests implements Mechanism {
 
   /**
    * @param guard checked before each request, because a node that was just paused may have missed writes
-   * @param layouts omitted on a single node, as are `guard` and `lease`
+   * @param layouts omitted on a node that stays alone, which sets a replication factor directly
    */
   constructor(
     node: LocalNode,

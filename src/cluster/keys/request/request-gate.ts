@@ -30,7 +30,7 @@ export class RequestGate {
   readonly #guard: PauseCheck | undefined;
   readonly #lease: WriteCheck | undefined;
 
-  /** @param guard omitted by a standalone node, as is `lease` */
+  /** @param guard omitted by a test without membership, as is `lease` */
   constructor(node: NodeParts, guard?: PauseCheck, lease?: WriteCheck) {
     this.#node = node;
     this.#guard = guard;

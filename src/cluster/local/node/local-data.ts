@@ -24,7 +24,6 @@ import { Replica } from "../replica/replica.ts";
 import { Terms } from "../replica/terms.ts";
 import type { TrustedClock } from "../replica/trusted-clock.ts";
 import { WriteStamps } from "../replica/write-stamps.ts";
-import { NO_PEERS } from "../view/alone.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import { HORIZON, type Horizon } from "./horizon.ts";
@@ -79,7 +78,7 @@ export class LocalData {
   readonly #buckets: LocalBuckets;
 
   constructor(parts: Parts) {
-    const { config, clock, logger, store, peers, time, buckets } = parts;
+    const { config, clock, logger, store, time, buckets } = parts;
     const { directory, memory } = parts.ports;
     const { sweepPageHints } = parts.parameters;
     const { views } = parts.cluster;
@@ -92,9 +91,7 @@ export class LocalData {
     this.tokens = new ContextTokens(clusterId, clusterSecret);
     this.answers = new KeyAnswers(this.tokens, time.trusted);
     const writer = new RecordWriter(store, buckets, views, this.stamps, logger);
-    // A standalone node need not change its incarnation, because no other node knows it.
-    const nextActor = peers === NO_PEERS ? undefined : () => this.#nextActor();
-    const name = new ReplicaName(makeActor(nodeId, incarnation), nextActor, logger);
+    const name = new ReplicaName(makeActor(nodeId, incarnation), () => this.#nextActor(), logger);
     const limits = { driftMaxMs: config.driftMaxMs, horizon: time.horizon, memory };
     const replica = new Replica(writer, name, this.answers, limits, { logger, clock });
     this.replica = replica;

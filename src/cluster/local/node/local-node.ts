@@ -78,7 +78,6 @@ export class LocalNode {
   readonly logger: Logger;
   /** Open, with the retention of `causality/retention.ts`. */
   readonly store: Store;
-  /** `NO_PEERS` for a standalone node. */
   readonly peers: Peers;
   readonly ports: OtherPorts;
   readonly events = new NodeEvents();

@@ -24,11 +24,10 @@ export type NextActor = () => Actor;
 export class ReplicaName {
   actor: Actor;
   private isOwed = false;
-  private readonly next: NextActor | undefined;
+  private readonly next: NextActor;
   private readonly logger: Logger;
 
-  /** @param next omitted if no other node knows the actor, which then never changes */
-  constructor(actor: Actor, next: NextActor | undefined, logger: Logger) {
+  constructor(actor: Actor, next: NextActor, logger: Logger) {
     this.actor = actor;
     this.next = next;
     this.logger = logger;
@@ -39,14 +38,13 @@ export class ReplicaName {
     return !this.isOwed;
   }
 
-  /** True if no further dot is assigned under this actor, or if no other node knows it. */
+  /** True if no further dot is assigned under this actor. */
   isRetired(actor: Actor): boolean {
-    return this.actor !== actor || this.isOwed || this.next === undefined;
+    return this.actor !== actor || this.isOwed;
   }
 
   taint(): void {
-    // This matters only if other nodes know the actor.
-    this.isOwed = this.next !== undefined;
+    this.isOwed = true;
   }
 
   renew(): void {
@@ -60,7 +58,7 @@ export class ReplicaName {
 
   /** Throws `disk-full`, `overloaded` or `unavailable` if the owed actor cannot be written to disk. */
   settle(): void {
-    if (!this.isOwed || this.next === undefined) return;
+    if (!this.isOwed) return;
     try {
       this.actor = this.next();
     } catch (thrown) {

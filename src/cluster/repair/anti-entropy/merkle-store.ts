@@ -92,13 +92,6 @@ export function forgetIn(batch: WriteBatch, partition: number): void {
   batch.delete(markKey(partition));
 }
 
-/** Deletes trees and journal, before a node that keeps no trees changes a record. Rejects with `disk-full`. */
-export async function forgetForests(store: Store): Promise<void> {
-  const batch = new WriteBatch();
-  MERKLE.read(store, (rest) => void batch.delete(MERKLE.key(rest)));
-  if (batch.count > 0) await store.apply(batch);
-}
-
 /** Is the mark durable, so that its batch cannot be rolled back? */
 export function isMarkDurable(store: Store, partition: number): boolean {
   const stored = attempt(CorruptionError, () => store.get(markKey(partition)));

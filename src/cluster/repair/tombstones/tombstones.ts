@@ -9,7 +9,6 @@ import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import { unattended } from "../../../ports/logger.ts";
 import type { Layout } from "../../../ring/layout.ts";
 import { replicaRank } from "../../../ring/preference-list.ts";
-import { NO_PEERS } from "../../local/view/alone.ts";
 import type { CopiesByBucket } from "../../local/view/bucket-copies.ts";
 import { areSameLayouts } from "../../local/view/ownerships.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
@@ -66,8 +65,7 @@ export class Tombstones implements Mechanism {
   }
 
   start(): void {
-    // A single node is never asked since when it has held a partition, so it does not record that.
-    if (this.node.peers !== NO_PEERS) this.tellOwnership();
+    this.tellOwnership();
     this.suspects.sweeps.start();
     this.collector.start();
     this.expiries.looks.start();

@@ -85,7 +85,7 @@ export class BucketAdmin {
   private readonly layouts: LayoutManager | undefined;
   readonly #kindChanges = new Semaphore(KIND_CHANGES_MAX);
 
-  /** @param layouts undefined on a single node */
+  /** @param layouts undefined on a node that stays alone */
   constructor(
     node: LocalNode,
     listing: Listing,

@@ -1,49 +1,30 @@
 import { describe, expect, test } from "bun:test";
-import { Metrics } from "../../../../src/base/telemetry/metrics.ts";
 import { hex, utf8 } from "../../../../src/base/bytes.ts";
-import { Admin } from "../../../../src/cluster/interface/admin/admin.ts";
-import type { LocalNode } from "../../../../src/cluster/local/node/local-node.ts";
+import type { Admin } from "../../../../src/cluster/interface/admin/admin.ts";
 import { SuspectStore } from "../../../../src/cluster/repair/tombstones/suspect-store.ts";
-import { Tombstones } from "../../../../src/cluster/repair/tombstones/tombstones.ts";
 import type { MemberRecord } from "../../../../src/gossip/member.ts";
 import { WriteBatch } from "../../../../src/storage/store.ts";
 import { makeLocalNode } from "../../../harness/parts/local-node.ts";
 import { stateOf } from "../../../harness/parts/scan-cluster.ts";
 import { AdminJobs } from "../../../../src/cluster/interface/admin/admin-jobs.ts";
 import type { AdminApi } from "../../../../src/http/api/admin-api.ts";
-import { SimDisk } from "../../../../src/simulated-world/disk.ts";
-import { Prng } from "../../../../src/base/prng.ts";
-import { keepEverything } from "../../../../src/storage/jobs.ts";
-import { SMALL_OPTIONS, openStore } from "../../../harness/parts/open-store.ts";
-import { StillClock } from "../../../harness/fakes/still-clock.ts";
+import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
+import { startMemoryNode } from "../../../support/memory-node.ts";
 
-const self = {
-  id: "0102030405060708",
-  name: "n1",
-  zone: { dc: "dc1", rack: "rack1", host: "host1" },
-  weight: 1,
-  peerAddress: "127.0.0.1:7101",
-};
+const zone = { dc: "dc1", rack: "rack1", host: "host1" };
 
-/** @param cluster mechanisms of a node among others; left out for a node alone */
-async function adminWith(cluster?: object): Promise<{ admin: Admin; node: LocalNode }> {
-  const random = new Prng("admin");
-  const clock = new StillClock();
-  const world = { disk: new SimDisk({ seed: 1 }), clock, random, retention: keepEverything };
-  const { store } = await openStore(world, SMALL_OPTIONS);
-  const config = { self, clientAddress: "127.0.0.1:7001", cluster: "test" };
-  const identity = { clusterId: new Uint8Array([0xab, 1]) };
-  const node = makeLocalNode({ store, clock, random, config, identity });
-  const tombstones = new Tombstones(node);
-  return { admin: new Admin(node, new Metrics(), tombstones, cluster as never), node };
+async function startAdmin() {
+  const { health, inside } = await startMemoryNode(new ManualClock());
+  return { admin: health as Admin, cluster: inside.cluster, node: inside.cluster.local };
 }
 
 describe("Admin", () => {
   test("is what the REST face asks for, and answers for a cluster of one", async () => {
-    const { admin }: { admin: AdminApi } = await adminWith();
+    const { node, ...started } = await startAdmin();
+    const admin: AdminApi = started.admin;
     expect(admin.report.cluster()).toEqual({
-      name: "test",
-      id: "ab01",
+      name: "hutch",
+      id: hex(node.identity.clusterId),
       layoutVersion: 1,
       q: 16,
       n: 3,
@@ -53,7 +34,7 @@ describe("Admin", () => {
     expect(admin.report.route("demo", new Uint8Array([1]))).toMatchObject({ owners: ["n1"] });
     expect(await admin.report.nodes()).toEqual([
       {
-        ...{ id: "n1", address: "127.0.0.1:7001", peerAddress: "127.0.0.1:7101", zone: self.zone },
+        ...{ id: "n1", address: "127.0.0.1:7001", peerAddress: "127.0.0.1:7101", zone },
         ...{ weight: 1, state: "up", phi: 0, incarnation: 1, partitions: 16 },
         ...{ keys: 0, bytes: expect.any(Number), deadBytes: 0, hintsFor: 0 },
       },
@@ -61,12 +42,12 @@ describe("Admin", () => {
     expect(await admin.report.hints()).toEqual([]);
     expect(admin.readiness()).toEqual({
       isReady: true,
-      checks: { storage: "ok", lifecycle: "ok" },
+      checks: { storage: "ok", cluster: "ok", lifecycle: "ok" },
     });
   });
 
   test("a node that is syncing is not ready, and one that is draining is leaving", async () => {
-    const { admin, node } = await adminWith({ membership: { gossip: { phiOf: () => 0 } } });
+    const { admin, node } = await startAdmin();
     const { record } = node.view.members.get(node.id)!;
     const become = (phase: MemberRecord["phase"]) => Object.assign(record, { phase });
     become("syncing");
@@ -81,31 +62,31 @@ describe("Admin", () => {
     expect((await admin.report.nodes())[0]!.state).toBe("leaving");
   });
 
-  test("upkeep is what the parts of the node do, with progress; alone it is what the store does", async () => {
-    const { admin: alone } = await adminWith();
+  test("upkeep is what the parts of the node do, with progress", async () => {
+    const { admin: alone } = await startAdmin();
     expect(await ended(alone, "repair")).toMatchObject({ state: "done" });
-    expect(await ended(alone, "scrub")).toMatchObject({ detail: "tables are sound: 0 (0 bytes)" });
+    expect(await ended(alone, "scrub")).toMatchObject({
+      detail: "tables read: 0 (0 bytes), 0 damaged",
+    });
     expect(await ended(alone, "compact")).toMatchObject({
       detail: "0 tombstones are collected, 0 have to wait; all tables are merged into one level",
     });
-    const { admin: kept, node } = await adminWith();
+    const { admin: kept, node } = await startAdmin();
     node.store.compact = async () => 5000;
     expect((await ended(kept, "compact")).detail).toContain("; 5000 dead bytes stay in blobs: ");
     expect(alone.repair()).toEqual({});
-    expect(alone.scrub()).toEqual({ quarantinedTables: 0, lostRanges: 0 });
+    expect(alone.scrub()).toMatchObject({ quarantinedTables: 0, lostRanges: 0 });
     expect(alone.suspects()).toEqual([]);
     await expect(alone.acceptSuspect("s1")).rejects.toMatchObject({ code: "key-not-found" });
     expect(await alone.layout.show()).toMatchObject({ version: 1, q: 16, n: 1, change: null });
 
     const gate = Promise.withResolvers<void>();
     const round = { startedMs: 0, total: 16, done: 4, differing: 0, failed: 0, isFinished: false };
-    const { admin } = await adminWith({
-      membership: {},
-      antiEntropy: {
-        runNow: () => ({ round, finished: gate.promise }),
-        report: () => ({ partitions: [{ partition: 3, lastPeer: self.id }], totals: {} }),
-      },
-      healer: { report: () => ({ state: "sound" }) },
+    const { admin, cluster } = await startAdmin();
+    Object.assign(cluster, { staysAlone: false });
+    Object.assign(cluster.antiEntropy, {
+      runNow: () => ({ round, finished: gate.promise }),
+      report: () => ({ partitions: [{ partition: 3, lastPeer: cluster.local.id }], totals: {} }),
     });
     const job = admin.start("repair");
     expect(admin.start("repair")).toBe(job);
@@ -122,7 +103,7 @@ describe("Admin", () => {
   });
 
   test("a state that is held back is shown, and accepted by its id", async () => {
-    const { admin, node } = await adminWith();
+    const { admin, node } = await startAdmin();
     const { internalKey } = node.buckets.placeOf(node.buckets.served("demo"), utf8("k"));
     const quarantine = new SuspectStore(node.store);
     const batch = new WriteBatch();

@@ -6,9 +6,8 @@ import type { Bucket } from "../../../../src/cluster/local/buckets/bucket-proper
 import { ClusterReport } from "../../../../src/cluster/interface/admin/cluster-report.ts";
 import type { Strain } from "../../../../src/cluster/interface/admin/strain.ts";
 import type { GossipService } from "../../../../src/cluster/membership/gossip-service.ts";
-import { NO_PEERS } from "../../../../src/cluster/local/view/alone.ts";
 import type { ViewHolder } from "../../../../src/cluster/local/view/view-holder.ts";
-import { makeLocalNode } from "../../../harness/parts/local-node.ts";
+import { NO_PEERS, makeLocalNode } from "../../../harness/parts/local-node.ts";
 import { testBucket } from "../../../harness/parts/scan-cluster.ts";
 import { ClusterView } from "../../../../src/cluster/local/view/cluster-view.ts";
 import type { PeerReply, Peers, StatusReply } from "../../../../src/cluster/peers/peer-messages.ts";

@@ -10,13 +10,12 @@ import {
   type LoadAnswer,
 } from "../../../../src/cluster/membership/scale/load-message.ts";
 import type { OwnLoad } from "../../../../src/cluster/membership/scale/own-load.ts";
-import { NO_PEERS } from "../../../../src/cluster/local/view/alone.ts";
 import { ClusterView } from "../../../../src/cluster/local/view/cluster-view.ts";
 import { ViewHolder } from "../../../../src/cluster/local/view/view-holder.ts";
 import type { Liveness, Member } from "../../../../src/gossip/member.ts";
 import { assignLayout } from "../../../../src/ring/assignment.ts";
 import { LayoutState } from "../../../../src/ring/layout-state.ts";
-import { makeLocalNode } from "../../../harness/parts/local-node.ts";
+import { NO_PEERS, makeLocalNode } from "../../../harness/parts/local-node.ts";
 
 const Q = 16;
 const NAMES = ["n1", "n2", "n3"];

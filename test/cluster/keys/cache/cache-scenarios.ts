@@ -174,7 +174,7 @@ class SmallNode {
   }
 
   get committedBytes(): number {
-    return this.cluster.node(0).inside.cluster!.clients.buckets.cacheCommittedBytes();
+    return this.cluster.node(0).inside.cluster.clients.buckets.cacheCommittedBytes();
   }
 
   put(path: string, body: string, headers = {}): number {

@@ -65,12 +65,4 @@ describe("the name of a copy", () => {
     name.settle();
     expect([name.actor, name.mayOutlive]).toEqual([nameOf(2), true]);
   });
-
-  test("a name that nobody else knows never changes", () => {
-    const name = new ReplicaName(nameOf(1), undefined, silentLogger);
-    name.taint();
-    name.renew();
-    name.settle();
-    expect([name.actor, name.mayOutlive]).toEqual([nameOf(1), true]);
-  });
 });

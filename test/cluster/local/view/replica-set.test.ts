@@ -9,7 +9,7 @@
 import { LayoutState } from "../../../../src/ring/layout-state.ts";
 import { expect, test } from "bun:test";
 import { ClusterView } from "../../../../src/cluster/local/view/cluster-view.ts";
-import { NO_PEERS } from "../../../../src/cluster/local/view/alone.ts";
+import { NO_PEERS } from "../../../harness/parts/local-node.ts";
 import type { Peers } from "../../../../src/cluster/peers/peer-messages.ts";
 import { ReplicaSet } from "../../../../src/cluster/local/view/replica-set.ts";
 import type { Liveness, Member, MemberRecord } from "../../../../src/gossip/member.ts";

@@ -26,7 +26,6 @@ import { JOURNAL_BYTES_MAX } from "../../../../src/cluster/repair/anti-entropy/m
 import {
   decodeForest,
   encodeForest,
-  forgetForests,
   markKey,
   treeKey,
 } from "../../../../src/cluster/repair/anti-entropy/merkle-store.ts";
@@ -604,14 +603,6 @@ describe("MerkleIndex.forget()", () => {
     for (const partition of ALL)
       expect(next.store.get(treeKey(partition)) !== undefined).toBe(partition < 8);
     expect(next.store.get(markKey(9))).toBeUndefined();
-  });
-
-  test("a node that keeps no trees deletes those that it finds", async () => {
-    const world = await MerkleWorld.start();
-    await world.fill(32);
-    await forgetForests(world.store);
-    await world.store.apply(new WriteBatch().put(keyIn(3, "unseen"), utf8("v")));
-    expect((await world.restart("power-loss")).ready()).toEqual([]);
   });
 
   test("a record of a partition that nobody announced begins its tree", async () => {

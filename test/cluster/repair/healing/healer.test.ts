@@ -8,13 +8,12 @@ import type { KeyRange } from "../../../../src/cluster/local/keyspace/key-scan.t
 import { piecesOf } from "../../../../src/cluster/repair/healing/lost-pieces.ts";
 import { FACTS } from "../../../../src/cluster/repair/tombstones/partition-facts.ts";
 import { systemKey } from "../../../../src/cluster/local/keyspace/replica-store.ts";
-import { scrubAlone, scrubAndHeal } from "../../../../src/cluster/interface/admin/upkeep.ts";
-import { viewOfOne } from "../../../../src/cluster/local/view/alone.ts";
+import { scrubAndHeal } from "../../../../src/cluster/interface/admin/upkeep.ts";
 import type { ViewHolder } from "../../../../src/cluster/local/view/view-holder.ts";
 import { SimDisk } from "../../../../src/simulated-world/disk.ts";
 import { parseFileName } from "../../../../src/storage/file-names.ts";
 import { type StoreOptions, WriteBatch } from "../../../../src/storage/store.ts";
-import { makeLocalNode } from "../../../harness/parts/local-node.ts";
+import { viewOfOne, makeLocalNode } from "../../../harness/parts/local-node.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
 import { type OpenStore, SMALL_OPTIONS, openStore } from "../../../harness/parts/open-store.ts";
 import { keyIn } from "../../../support/merkle-world.ts";
@@ -392,17 +391,13 @@ test("a scrub on request finds damage that nobody has read, heals it and says so
 test("a scrub that could not open the tables does not call them sound", async () => {
   const world = await filled();
   const { store } = world.opened;
-  const scrubs = [
-    () => scrubAlone(store),
-    () => scrubAndHeal(store, world.healer, () => undefined),
-  ];
+  const scrub = () => scrubAndHeal(store, world.healer, () => undefined);
   const count = world.tables().length;
   world.disk.faults.openFilesMax = 0;
-  for (const scrub of scrubs)
-    await expect(scrub()).rejects.toThrow(`Cannot verify ${count} of the tables`);
+  await expect(scrub()).rejects.toThrow(`Cannot verify ${count} of the tables`);
   expect(store.scrubProgress.lastFullAt).toBe(0);
   world.disk.faults.openFilesMax = Infinity;
-  for (const scrub of scrubs) expect(await scrub()).toContain(`: ${count} (`);
+  expect(await scrub()).toContain(`: ${count} (`);
   expect(store.scrubProgress.lastFullAt).toBeGreaterThan(0);
 });
 
