@@ -32,7 +32,7 @@ import { readExpiryOption } from "./commands/expiry.ts";
 import { ANY_VERSION, versionOf, wordsOfStep } from "./atomic-step.ts";
 import { type Answer, confirmed } from "./other-keys.ts";
 import { ASKS_FOR_BASIS, type Call, type OtherKey, encodeCall } from "./call-message.ts";
-import { areSplices } from "./values/excerpt.ts";
+import { type Commands, namesIn } from "./values/excerpt.ts";
 import { DecodedCollections } from "./values/decoded-collections.ts";
 import { type Outcome, decodeOutcome } from "./minted-call.ts";
 import { Meter } from "./limits/meter.ts";
@@ -215,7 +215,7 @@ export class BucketCommands {
     if (turn.isOver && !isLight(parsed)) return turn.next(parsed).then(() => this.read(parsed));
     const room = PRESENCE_COMMANDS.has(parsed.command.name)
       ? this.#roomWith(keysOf(parsed), presence)
-      : this.room(keysOf(parsed));
+      : this.#room(keysOf(parsed), [[parsed.command.name, ...parsed.words.from(0)]]);
     return room instanceof Promise
       ? room.then((read) => this.#answer(parsed, read))
       : this.#answer(parsed, room);
@@ -255,15 +255,19 @@ export class BucketCommands {
     return new Set(keys.filter((key) => found.get(key) === undefined));
   }
 
-  /** Runs `work` on `room(keys)`, when other commands leave time for it. */
-  async inRoom<Result>(keys: readonly string[], work: (room: Room) => Result): Promise<Result> {
-    const room = await this.room(keys);
+  /** Runs `work` on the keys when other commands leave time for it. @param commands all that `work` runs */
+  async inRoom<Result>(
+    keys: readonly string[],
+    commands: Commands,
+    work: (room: Room) => Result,
+  ): Promise<Result> {
+    const room = await this.#room(keys, commands);
     return TurnWork.of(this.world.clock).run(room.meter, () => this.#charged(room, work(room)));
   }
 
   /** The keys as a quorum shows them, to be read only. */
-  room(keys: readonly string[]): Room | Promise<Room> {
-    if (keys.length === 1) return this.#roomWith(keys, this.#decoded);
+  #room(keys: readonly string[], commands: Commands): Room | Promise<Room> {
+    if (keys.length === 1) return this.#roomWith(keys, this.#decodedFor(commands));
     const meter = this.#meter();
     const take: Take<Entry | undefined> = (stored, name, etag) => {
       this.world.guard?.expectRoomFor(stored.bytes.length);
@@ -288,26 +292,31 @@ export class BucketCommands {
     return entry.then((later) => this.#roomOf(new Map([[key, later]])));
   }
 
-  readonly #decoded: Take<Entry | undefined> = Object.assign(
-    (stored: StoredEntry, key: string, etag: string | undefined) => {
+  readonly #decoded = this.#decodedFor(undefined);
+
+  #decodedFor(commands: Commands | undefined): Take<Entry | undefined> {
+    const take = (
+      stored: StoredEntry,
+      key: string,
+      etag: string | undefined,
+    ): Entry | undefined => {
       const isCollection = valueKindOf(stored.contentType) !== "string";
       this.world.guard?.expectRoomFor(stored.bytes.length * (isCollection ? DECODED_COPIES : 1));
-      return this.#shown(stored, key, etag);
-    },
-    {
-      atNoCost: (stored: StoredEntry, key: string, etag: string) =>
-        this.#collections.known(this.bucket, key, etag, stored),
-    },
-  );
+      return this.#shown(stored, key, etag, commands);
+    };
+    take.atNoCost = (stored: StoredEntry, key: string, etag: string): Entry | undefined =>
+      this.#collections.known(this.bucket, key, etag, stored, commands);
+    return take;
+  }
 
   get #collections(): DecodedCollections {
     return DecodedCollections.of(this.world.store, TurnWork.of(this.world.clock).memory);
   }
 
-  readonly #shown: Take<Entry | undefined> = (stored, key, etag) => {
+  #shown(stored: StoredEntry, key: string, etag?: string, commands?: Commands): Entry | undefined {
     if (etag === undefined || !DecodedCollections.isWorthKeeping(stored)) return entryOf(stored);
-    return this.#collections.entryOf(this.bucket, key, etag, stored);
-  };
+    return this.#collections.entryOf(this.bucket, key, etag, stored, commands);
+  }
 
   /** Returns the key with its version (`atomic-step.ts`). The bytes of a large value are left out. */
   async versioned(
@@ -400,10 +409,7 @@ export class BucketCommands {
    *
    * @throws WritesElsewhere
    */
-  async mintTogether(
-    keys: readonly string[],
-    commands: Call["commands"],
-  ): Promise<readonly Answer[]> {
+  async mintTogether(keys: readonly string[], commands: Commands): Promise<readonly Answer[]> {
     const tried = new Set<string>();
     let key = keys[0] ?? "";
     while (!tried.has(key)) {
@@ -421,7 +427,7 @@ export class BucketCommands {
   async #othersThan(
     written: string,
     keys: readonly string[],
-    commands: Call["commands"],
+    commands: Commands,
   ): Promise<readonly OtherKey[]> {
     const mayCopy = commands.some((words) => words.some((word) => COPY.test(word)));
     const carry = (stored: StoredEntry): StoredEntry =>
@@ -454,11 +460,11 @@ export class BucketCommands {
   }
 
   /** @param call the encoded `commands` */
-  #rewrite(key: string, call: Uint8Array, commands: Call["commands"]): Promise<WriteResult> {
+  #rewrite(key: string, call: Uint8Array, commands: Commands): Promise<WriteResult> {
     const bytes = this.#writableKeyOf(key);
     const write = (isOnlyForSmall: boolean): Promise<WriteResult> =>
       this.#write(bytes, call, DEFAULT_EXPIRY, BY_COMMAND, "", isOnlyForSmall).then((result) => {
-        this.caller.addCost?.(costOfCommand(result, !areSplices(commands)));
+        this.caller.addCost?.(costOfCommand(result, namesIn(commands) === undefined));
         return result;
       });
     if (commands.every(isCount)) return write(false);

@@ -35,6 +35,11 @@ export function bytesOfText(text: string): Uint8Array {
   return bytes;
 }
 
+/** `equalBytes` for long texts, which native code compares far more quickly. */
+export function equalTexts(a: Uint8Array, b: Uint8Array): boolean {
+  return Buffer.compare(a, b) === 0;
+}
+
 /** `bytes` must have enough space after `at`. */
 export function writeByteText(bytes: Uint8Array, at: number, text: string): void {
   if (text.length > SHORT_LENGTH_MAX)

@@ -127,7 +127,7 @@ export class KeyRun {
     const commands = steps.map(({ given }) => given);
     const { bucket } = steps[0]!;
     const isOfOneClient = steps.every((step) => step.bucket === bucket);
-    return (isOfOneClient ? bucket.forReply : bucket).inRoom([this.#key], (room) =>
+    return (isOfOneClient ? bucket.forReply : bucket).inRoom([this.#key], commands, (room) =>
       settleFirst(steps, repliesOfTurn(commands, room)),
     );
   }

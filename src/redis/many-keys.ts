@@ -248,7 +248,7 @@ async function randomKey(bucket: BucketCommands): Promise<Reply> {
 }
 
 async function evaluateToRead(bucket: BucketCommands, words: Words): Promise<Reply> {
-  return bucket.inRoom(scriptKeysOf(words), (room) => evaluateIn(words, room));
+  return bucket.inRoom(scriptKeysOf(words), [["EVAL"]], (room) => evaluateIn(words, room));
 }
 
 /** Runs the script on the coordinator of one of its keys. */

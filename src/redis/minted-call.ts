@@ -18,7 +18,7 @@ import { Abandoned, Meter } from "./limits/meter.ts";
 import { Failure, type Reply, decodeReply, encodeReply } from "./reply.ts";
 import { type Entry, Room, type RoomSetting, WritesElsewhere } from "./limits/room.ts";
 import { repliesOfTurn } from "./run-words.ts";
-import { type Excerpt, excerptFor } from "./values/excerpt.ts";
+import { type Excerpt, excerptFor, splicedEntry } from "./values/excerpt.ts";
 import { type StoredEntry, entryOf, storedOf } from "./values/stored-entry.ts";
 import type { TurnWork } from "./limits/turn-work.ts";
 import { textLengthOf } from "./values/typed-value.ts";
@@ -148,11 +148,12 @@ function changeOf(
   if (!room.isChanged) return "none";
   const entry = room.finalEntry(key);
   if (entry === undefined) return "deleted";
+  const spliced = excerpt && splicedEntry(key, excerpt, entry);
+  if (spliced !== undefined) return spliced;
   // A script can put one long string into a list many times, and encoding would copy each.
   const length = entry.value.kind === "string" ? 0 : textLengthOf(entry.value);
   expectRoomFor(length, { valueBytesMax: bytesMax }, ", and a list, hash or set is one value");
-  const stored = storedOf(entry);
-  return excerpt === undefined ? stored : { ...stored, bytes: excerpt.splice(entry.value) };
+  return storedOf(entry);
 }
 
 /** @throws DecodeError */

@@ -15,11 +15,12 @@ import { type Record, decodeRecord } from "../../src/causality/record.ts";
 import { contextOf, merge } from "../../src/causality/siblings.ts";
 import { etagOf } from "../../src/causality/state-hash.ts";
 import { encodeState } from "../../src/cluster/local/replica/join-states.ts";
+import { ANY_VERSION, wordsOfStep } from "../../src/redis/atomic-step.ts";
 import { decodeOutcome, runCall } from "../../src/redis/minted-call.ts";
 import { DecodedCollections } from "../../src/redis/values/decoded-collections.ts";
 import { inOrder } from "../../src/redis/values/sorted-set.ts";
 import { excerptFor } from "../../src/redis/values/excerpt.ts";
-import type { StoredEntry } from "../../src/redis/values/stored-entry.ts";
+import { type StoredEntry, entryOf } from "../../src/redis/values/stored-entry.ts";
 import { decodeValue, encodeValue } from "../../src/redis/values/typed-value.ts";
 import type { Scenes } from "../planted/scenes.ts";
 
@@ -138,36 +139,41 @@ function factsOf(record: Record): unknown {
   return [encodeState(record), viewOf(record)];
 }
 
-const NAMES = ["", ":", ",", "a", "ab", "a,", "\xc3\xa9", "member-1", "member-10", "member-99"];
+const NAMES = [
+  ...["", ":", ",", "a", "ab", "a,", "member-1", "member-10", "member-99", "ember-1"],
+  ...['"', '\\"', 'a","ab', "\\", "\n", "\0", "\xff", "\xc3\xa9", "\xc3", "\xef\xbb\xbfa"],
+];
 const TEXTS = ["1", "-2.5", "1e30", "inf", '{"a":"b","ab":1}', "\\", "\xff\n"];
 
 function runCommands(random: Prng, kind: (typeof KINDS)[number]): number {
   const names = Array.from({ length: 100 }, (_, at) => `member-${at}`);
   const filled = <Item>(item: Item) => new Map(names.map((name) => [name, item]));
   const items = { hash: filled("1"), zset: filled(1), set: new Set(names), list: names }[kind];
-  let stored: StoredEntry = { ...encodeValue({ kind, items }), expiresAtMs: 5000 };
-  let excerpts = 0;
+  const full: StoredEntry = { ...encodeValue({ kind, items }), expiresAtMs: 5000 };
+  let [stored, excerpts] = [full, 0];
   for (let step = 0; step < STEPS; step++) {
-    const usable = step < STEPS - 10 ? NAMES : [...NAMES, '"', "\xff"];
-    const commands = Array.from({ length: 1 + random.below(3) }, () =>
-      kind === "list" ? drawPush(random) : drawCommand(random, usable),
-    );
+    const drawn = Array.from({ length: 1 + random.below(4) }, () => drawCommand(random, kind));
+    const isStep = random.chance(0.2);
+    const commands = isStep ? [wordsOfStep({ version: ANY_VERSION, commands: drawn })] : drawn;
     if (excerptFor({ key: "k", commands, others: [] }, stored) !== undefined) excerpts++;
-    const foreign = { ...stored, bytes: writtenByHand(random, stored.bytes) };
-    const [quickly, wholly] = bothWays(commands, foreign).map(decodeValue);
-    expectEqual(quickly, wholly);
+    // Otherwise the call uses the index that the last one has left.
+    if (random.chance(0.3)) {
+      const foreign = { ...stored, bytes: writtenByHand(random, stored.bytes) };
+      const [quickly, wholly] = bothWays(commands, foreign).map(entryOf);
+      expectEqual(quickly, wholly);
+    }
     const [quick, whole] = bothWays(commands, stored);
     // A member that is removed and added again may keep its place.
-    const isRemoval = commands.some(([name]) => /DEL|REM/.test(name));
-    if (isRemoval) expectEqual(decodeValue(quick), decodeValue(whole));
+    const isRemoval = drawn.some(([name]) => /DEL|REM/.test(name));
+    if (isRemoval) expectEqual(entryOf(quick), entryOf(whole));
     else expectEqual(quick, whole);
-    stored = quick!;
+    stored = quick !== undefined && quick.bytes.length > full.bytes.length - 50 ? quick : full;
   }
   return excerpts;
 }
 
-/** `EXISTS` makes a call decode the whole collection. */
-function bothWays(commands: string[][], stored: StoredEntry): StoredEntry[] {
+/** `EXISTS` makes a call decode the whole collection. Returns `undefined` for a key that was deleted. */
+function bothWays(commands: string[][], stored: StoredEntry): (StoredEntry | undefined)[] {
   const setting = { nowMs: 1, seed: 1, bytesMax: 1 << 20, ttlMs: 0 };
   const outcomes = [commands, [...commands, ["EXISTS", "k"]]].map((given) =>
     runCall({ key: "k", commands: given, others: [] }, stored, setting),
@@ -177,7 +183,10 @@ function bothWays(commands: string[][], stored: StoredEntry): StoredEntry[] {
     return "replies" in outcome ? outcome.replies.slice(0, commands.length) : outcome;
   });
   expectEqual(quick, whole);
-  return outcomes.map(({ change }) => (typeof change === "string" ? stored : change));
+  return outcomes.map(({ change }) => {
+    if (change === "none") return stored;
+    return change === "deleted" ? undefined : change;
+  });
 }
 
 /** A PUT can store any text under the content type of a collection. */
@@ -185,6 +194,8 @@ function writtenByHand(random: Prng, bytes: Uint8Array): Uint8Array {
   const end = random.pick([
     ',"a":"inf"}',
     ',"\\u0061":"inf"}',
+    ',"\\udcc3\\udca9":"inf"}',
+    ',"member-0":"inf"}',
     ',"7":"inf"}',
     ',"x":null}',
     ",}",
@@ -197,23 +208,42 @@ function writtenByHand(random: Prng, bytes: Uint8Array): Uint8Array {
   return utf8(text.slice(0, -1) + fitting);
 }
 
-function drawCommand(random: Prng, names: readonly string[]): string[] {
-  const [name, other, text] = [random.pick(names), random.pick(names), random.pick(TEXTS)];
+function drawCommand(random: Prng, kind: (typeof KINDS)[number]): string[] {
+  if (random.chance(0.04)) return ["PEXPIRE", "k", random.pick(["0", "7000"])];
+  const type = random.chance(0.9) ? kind : random.pick(KINDS);
+  const [name, text] = [random.pick(NAMES), random.pick(TEXTS)];
+  const many = Array.from({ length: 1 + random.below(random.pick([2, 2, 12, 600])) }, () =>
+    random.chance(0.5) ? random.pick(NAMES) : `member-${random.below(120)}`,
+  );
+  const index = (): string => `${random.pick([0, 1, 2, 50, 99, 100, -1, -2, -3, -100, 5000])}`;
   const options = random.pick([[], ["NX"], ["GT", "CH"]]);
-  return random.pick([
-    [random.pick(["HSET", "hmset"]), "k", name, text, other, "2"],
-    [random.pick(["HSETNX", "HINCRBY", "HINCRBYFLOAT"]), "k", name, text],
-    [random.pick(["HGET", "ZSCORE", "HDEL", "ZREM"]), "k", name],
-    ["ZADD", "k", ...options, text, name, "2", other],
-    ["ZINCRBY", "k", text, name],
-    [random.pick(["SADD", "SADD", "SREM"]), "k", name, other],
-    ["SISMEMBER", "k", name],
-  ]);
-}
-
-function drawPush(random: Prng): string[] {
-  const name = random.pick(["RPUSH", "rpush", "LPUSH", "RPUSHX", "LPUSHX", "LLEN", "RPOP"]);
-  return /push/i.test(name) ? [name, "k", random.pick(TEXTS), random.pick(NAMES)] : [name, "k"];
+  const [command, ...words] = random.pick(
+    {
+      hash: [
+        [random.pick(["HSET", "hmset"]), ...many.flatMap((field) => [field, text])],
+        [random.pick(["HSETNX", "HINCRBY", "HINCRBYFLOAT"]), name, text],
+        [random.pick(["HGET", "HEXISTS", "HSTRLEN"]), name],
+        [random.pick(["HMGET", "HDEL"]), ...many],
+      ],
+      zset: [
+        ["ZADD", ...options, ...many.flatMap((member, at) => [at === 0 ? text : `${at}`, member])],
+        ["ZINCRBY", text, name],
+        ["ZSCORE", name],
+        [random.pick(["ZMSCORE", "ZREM"]), ...many],
+      ],
+      set: [
+        [random.pick(["SADD", "SADD", "SREM", "SMISMEMBER"]), ...many],
+        ["SISMEMBER", name],
+      ],
+      list: [
+        [random.pick(["RPUSH", "rpush", "LPUSH", "RPUSHX", "LPUSHX"]), text, ...many.slice(0, 9)],
+        [random.pick(["LPOP", "RPOP"]), ...random.pick([[], ["2"], [index()]])],
+        [random.pick(["LTRIM", "LRANGE"]), index(), index()],
+        random.pick([["LSET", index(), name], ["LINDEX", index()], ["LLEN"]]),
+      ],
+    }[type],
+  );
+  return [command, "k", ...words];
 }
 
 /** Each version of a sorted set that a reader derives from the last equals the one that it would decode. */

@@ -63,8 +63,8 @@ export const QUICK_UPDATES: readonly PlantedBug[] = [
   }),
   bug("excerpt-lacks-member", "An excerpt has only the first field of HSET.", {
     file: "redis/values/excerpt.ts",
-    find: '["HSET", fields]',
-    replace: '["HSET", first]',
+    find: '"HSET HMSET", fields',
+    replace: '"HSET HMSET", first',
   }),
   bug("excerpt-repeats-member", "A replaced member is also appended.", {
     file: "redis/values/excerpt.ts",
@@ -73,9 +73,32 @@ export const QUICK_UPDATES: readonly PlantedBug[] = [
   }),
   bug("excerpt-empties-collection", "The removal of the named members deletes all others.", {
     file: "redis/values/excerpt.ts",
-    find: "[indexed.spanAt(other), ...[...names]",
-    replace: "[...[...names]",
+    find: "indexes.splice(other, 0, other);",
+    replace: "",
   }),
+  bug(
+    "excerpt-outlives-removal",
+    "A collection that a call removes and makes again keeps its members.",
+    {
+      file: "redis/values/excerpt.ts",
+      find: "itemsOf(after) !== itemsOf(excerpt.entry)",
+      replace: "false",
+    },
+  ),
+  bug("index-of-other-text", "A call uses the index of its key although the text has changed.", {
+    file: "redis/values/excerpt.ts",
+    find: " && kept.isOf(stored.bytes)",
+    replace: "",
+  }),
+  bug(
+    "index-lacks-new-name",
+    "The index that a write leaves does not find the members that it wrote.",
+    {
+      file: "redis/values/indexed-text.ts",
+      find: "next.#hashes[index] = next.#hashAt(index);",
+      replace: "next.#hashes[index] = 0;",
+    },
+  ),
   bug("index-misses-shift", "The index of the next version keeps the offsets of the last.", {
     file: "redis/values/indexed-text.ts",
     find: "index++) starts[index]! += shift;",

@@ -32,7 +32,7 @@ function copy(room: Room, words: Words): number {
   const entry = room.entry(source);
   if (entry === undefined || (words.length === 2 && room.entry(target) !== undefined)) return 0;
   expectCopyable(entry);
-  // Commands change collections in place.
+  // Commands change collections in place. Only the target is writable, so the source is no `EditedList`.
   room.store(target, { ...entry, value: structuredClone(entry.value) });
   return 1;
 }

@@ -2,54 +2,70 @@
 import { type Command, MANY, popCount, rangeOf, reads, writes } from "./command.ts";
 import { CommandError, OK, type Reply } from "../reply.ts";
 import type { Room } from "../limits/room.ts";
+import { EditedList } from "../values/edited-list.ts";
 import { SYNTAX_ERROR, type Words } from "../words.ts";
 
-/** Returns a new list if there is none. A change takes effect with `put`. */
-function itemsOf(room: Room, words: Words): string[] {
+type Items = string[] | EditedList;
+
+/** Returns a new list if there is none. */
+function itemsOf(room: Room, words: Words): Items {
   return room.value(words.text(0), "list")?.items ?? [];
 }
 
-function put(room: Room, words: Words, items: string[]): void {
+/** A change takes effect with `put`. */
+function editedOf(room: Room, words: Words): EditedList {
+  const items = itemsOf(room, words);
+  return items instanceof EditedList ? items : new EditedList(items);
+}
+
+function put(room: Room, words: Words, items: Items): void {
   room.put(words.text(0), { kind: "list", items });
 }
 
 /** The index of an item, from either end; -1 for one that is not there. */
-function placeOf(index: number, { length }: readonly string[]): number {
+function placeOf(index: number, { length }: Items): number {
   const place = index < 0 ? index + length : index;
   return place >= 0 && place < length ? place : -1;
 }
 
 function push(name: string, isLeft: boolean, wantsList = false): Command {
   return writes(name, 2, MANY, (room, words) => {
-    const items = itemsOf(room, words);
+    const items = editedOf(room, words);
     if (wantsList && items.length === 0) return 0;
-    const pushed = words.from(1);
-    const after = isLeft ? pushed.toReversed().concat(items) : items;
-    if (!isLeft) for (const item of pushed) after.push(item);
-    put(room, words, after);
-    return after.length;
+    for (const item of words.from(1)) items.push(item, isLeft);
+    put(room, words, items);
+    return items.length;
   });
 }
 
 function pop(name: string, isLeft: boolean): Command {
   return writes(name, 1, 2, (room, words) => {
-    const items = itemsOf(room, words);
-    const count = popCount(words);
-    if (items.length === 0) return null;
-    const taken = isLeft
-      ? items.splice(0, count)
-      : items.splice(Math.max(0, items.length - count)).toReversed();
-    if (taken.length > 0) put(room, words, items);
+    const items = editedOf(room, words);
+    const { length } = items;
+    const count = Math.min(popCount(words), length);
+    if (length === 0) return null;
+    const taken = isLeft ? items.slice(0, count) : items.slice(length - count).reverse();
+    if (isLeft) items.trim(count, length);
+    else items.trim(0, length - count);
+    if (count > 0) put(room, words, items);
     return words.length === 1 ? taken[0]! : taken;
   });
 }
 
+function trim(room: Room, words: Words): Reply {
+  const items = editedOf(room, words);
+  const { length } = items;
+  items.trim(...(rangeOf(words.integer(1), words.integer(2), length) ?? [0, 0]));
+  if (items.length < length) put(room, words, items);
+  return OK;
+}
+
 function setItem(room: Room, words: Words): Reply {
-  const items = itemsOf(room, words);
+  const items = editedOf(room, words);
   if (items.length === 0) throw new CommandError("ERR no such key");
   const place = placeOf(words.integer(1), items);
   if (place < 0) throw new CommandError("ERR index out of range");
-  items[place] = words.text(2);
+  items.set(place, words.text(2));
   put(room, words, items);
   return OK;
 }
@@ -58,7 +74,7 @@ function setItem(room: Room, words: Words): Reply {
 function insert(room: Room, words: Words): Reply {
   const side = words.upper(1);
   if (side !== "BEFORE" && side !== "AFTER") throw new CommandError(SYNTAX_ERROR);
-  const items = [...itemsOf(room, words)];
+  const items = itemsOf(room, words).slice();
   if (items.length === 0) return 0;
   const pivot = items.indexOf(words.text(2));
   if (pivot < 0) return -1;
@@ -69,7 +85,7 @@ function insert(room: Room, words: Words): Reply {
 
 /** `LREM key count text`: so many from the start, from the end where negative, all for 0. */
 function removeItems(room: Room, words: Words): Reply {
-  const items = itemsOf(room, words);
+  const items = itemsOf(room, words).slice();
   const count = words.integer(1);
   const unwanted = words.text(2);
   let left = count === 0 ? Infinity : Math.abs(count);
@@ -92,7 +108,7 @@ function positions(room: Room, words: Words): Reply {
     else if (option === "MAXLEN" && amount >= 0) compared = amount;
     else throw new CommandError(SYNTAX_ERROR);
   }
-  const items = itemsOf(room, words);
+  const items = itemsOf(room, words).slice();
   const places = items.flatMap((item, place) => (item === words.text(1) ? [place] : []));
   if (rank < 0) places.reverse();
   const near = places.filter((place) => {
@@ -108,7 +124,8 @@ export const LIST_COMMANDS: readonly Command[] = [
   reads("LLEN", 1, 1, (room, words) => itemsOf(room, words).length),
   reads("LINDEX", 2, 2, (room, words) => {
     const items = itemsOf(room, words);
-    return items.length === 0 ? null : (items[placeOf(words.integer(1), items)] ?? null);
+    const place = items.length === 0 ? -1 : placeOf(words.integer(1), items);
+    return place < 0 ? null : items.at(place)!;
   }),
   reads("LRANGE", 3, 3, (room, words) => {
     const items = itemsOf(room, words);
@@ -125,11 +142,5 @@ export const LIST_COMMANDS: readonly Command[] = [
   writes("LSET", 3, 3, setItem),
   writes("LINSERT", 4, 4, insert),
   writes("LREM", 3, 3, removeItems),
-  writes("LTRIM", 3, 3, (room, words) => {
-    const items = itemsOf(room, words);
-    const range = rangeOf(words.integer(1), words.integer(2), items.length);
-    const after = range === undefined ? [] : items.slice(...range);
-    if (after.length < items.length) put(room, words, after);
-    return OK;
-  }),
+  writes("LTRIM", 3, 3, trim),
 ];

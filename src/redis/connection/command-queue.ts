@@ -128,7 +128,9 @@ export class CommandQueue {
     try {
       const replies = await (placed.some(({ mayWrite }) => mayWrite)
         ? this.#onKey(key, undefined, wordsOfStep(step))
-        : this.#after([key], () => this.#bucket.inRoom([key], (room) => runStep(step, room))));
+        : this.#after([key], () =>
+            this.#bucket.inRoom([key], commands, (room) => runStep(step, room)),
+          ));
       return Array.isArray(replies) ? replies.map(outcomeOf) : undefined;
     } catch (thrown) {
       // A step that fails as a whole has stored nothing.

@@ -1,59 +1,66 @@
 /**
- * The JSON of a collection, as `encodeValue` writes it, with the offset of each member. Most writes leave the
- * other members in place, so the index of the next version follows from the few places at which the texts differ.
+ * The JSON of a collection, as `encodeValue` writes it, with the offset of each member and a short hash of its name.
+ * Most writes leave the other members as they are, so the index of the next version follows from this one: for a writer
+ * from the members that it has changed, and for a reader from the few places at which the texts differ.
+ *
+ * The text stays in bytes, so that a write allocates its size once. Offsets count bytes.
  */
-import { byteTextOfJson, jsonTextOf } from "../byte-text.ts";
+import { utf8, utf8Text } from "../../base/bytes.ts";
+import { byteText, byteTextOfJson, bytesOfText, equalTexts } from "../byte-text.ts";
+import type { Run } from "./edited-list.ts";
 import type { Kind } from "./typed-value.ts";
 
 const UNESCAPED = String.raw`[^"\\\x00-\x1f]*`;
 const TEXT = String.raw`"${UNESCAPED}(?:\\(?:["\\bfnrt]|u[\da-f]{4})${UNESCAPED})*"`;
 const SCORE = String.raw`(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]\d+)?|"-?inf")`;
 interface Form {
-  /** One member. A name without escapes has only one spelling, so a search finds it. */
   readonly member: RegExp;
   readonly brackets: "{}" | "[]";
 }
 export type CollectionKind = Exclude<Kind, "string">;
 const FORMS: Record<CollectionKind, Form> = {
-  hash: { member: new RegExp(`"${UNESCAPED}":${TEXT}`, "y"), brackets: "{}" },
-  zset: { member: new RegExp(`"${UNESCAPED}":${SCORE}`, "y"), brackets: "{}" },
-  set: { member: new RegExp(`"${UNESCAPED}"`, "y"), brackets: "[]" },
+  hash: { member: new RegExp(`${TEXT}:${TEXT}`, "y"), brackets: "{}" },
+  zset: { member: new RegExp(`${TEXT}:${SCORE}`, "y"), brackets: "{}" },
+  set: { member: new RegExp(TEXT, "y"), brackets: "[]" },
   list: { member: new RegExp(TEXT, "y"), brackets: "[]" },
 };
 /** A version with more changed members is indexed from its start. */
 const CHANGES_MAX = 256;
 /** Texts are compared in pieces of these lengths. */
 const STRIDES = [4096, 256, 16, 1];
+/** A hundred names share their hashes with one in forty of the other members. */
+const HASH_BITS = 12;
+const [QUOTE, COMMA, BACKSLASH] = [0x22, 0x2c, 0x5c];
 
-export interface Span {
-  readonly name: string;
-  readonly start: number;
-  readonly end: number;
-}
+/** A part of the next version: the text of one member, or members of this version. */
+export type Piece = string | Run;
 
 export interface NextVersion {
   readonly indexed: IndexedText;
-  /** The texts of the members that have another value, or are new. */
-  readonly changed: readonly string[];
+  /** The indexes of the members that have another value, or are new. */
+  readonly changed: readonly number[];
 }
 
 export class IndexedText {
   readonly kind: CollectionKind;
-  readonly json: string;
+  /** It never changes. */
+  readonly json: Uint8Array;
   /** The offset of each member, and then the length of the text. */
   readonly #starts: Int32Array;
+  /** Of each name; `undefined` until the first search. */
+  #hashes: Uint16Array | undefined = undefined;
 
-  private constructor(kind: CollectionKind, json: string, starts: Int32Array) {
+  private constructor(kind: CollectionKind, json: Uint8Array, starts: Int32Array) {
     this.kind = kind;
     this.json = json;
     this.#starts = starts;
   }
 
-  /** `undefined` for text of another form. */
-  static of(kind: CollectionKind, json: string): IndexedText | undefined {
-    const form = FORMS[kind];
-    const starts = json[0] === form.brackets[0] ? startsFrom(json, 1, form) : undefined;
-    return starts && new IndexedText(kind, json, Int32Array.from(starts));
+  /** Copies the text. Returns `undefined` for text of another form. */
+  static of(kind: CollectionKind, json: Uint8Array): IndexedText | undefined {
+    const [form, text] = [FORMS[kind], validByteTextOf(json)];
+    const starts = text[0] === form.brackets[0] ? startsFrom(text, 1, form) : undefined;
+    return starts && new IndexedText(kind, new Uint8Array(json), new Int32Array(starts));
   }
 
   /** A name that occurs twice counts twice. */
@@ -63,75 +70,158 @@ export class IndexedText {
 
   /** An upper bound of its memory. */
   get bytes(): number {
-    return 2 * this.json.length + this.#starts.byteLength;
+    return this.json.length + 6 * this.#starts.length;
   }
 
-  /** The text of these members, in the brackets of the collection. */
-  enclosed(members: readonly string[]): string {
-    const [opening, closing] = FORMS[this.kind].brackets;
-    return `${opening}${members.join(",")}${closing}`;
+  isOf(json: Uint8Array): boolean {
+    return equalTexts(this.json, json);
   }
 
+  /** The name of a member, or the item of a list, as a byte text. */
   nameAt(index: number): string {
-    return byteTextOfJson(this.#quotedNameAt(index).slice(1, -1));
-  }
-
-  spanAt(index: number): Span {
-    const [start, next] = [this.#starts[index]!, this.#starts[index + 1]!];
-    return { name: this.nameAt(index), start, end: next - 1 };
+    const quoted = this.#quotedNameAt(index);
+    if (!quoted.includes("\\")) return quoted.slice(1, -1);
+    return byteTextOfJson(JSON.parse(utf8Text(bytesOfText(quoted))!) as string); // it was validated
   }
 
   #quotedNameAt(index: number): string {
-    const start = this.#starts[index]!;
-    return this.json.slice(start, this.json.indexOf('"', start + 1) + 1);
+    const [json, start] = [this.json, this.#starts[index]!];
+    let at = start + 1;
+    for (let code; (code = json[at++]) !== QUOTE;) if (code === BACKSLASH) at++;
+    return byteText(json, start, at);
   }
 
-  /** Text that was written by hand may have a name twice. */
-  spansOf(name: string): Span[] {
-    const [json, starts] = [this.json, this.#starts];
-    const quoted = JSON.stringify(jsonTextOf(name));
-    const spans: Span[] = [];
-    for (let index = 0; index < starts.length - 1; index++) {
-      const start = starts[index]!;
-      // Names often share a prefix, so their ends are compared first.
-      let at = quoted.length - 1;
-      while (at > 0 && json.charCodeAt(start + at) === quoted.charCodeAt(at)) at--;
-      if (at === 0) spans.push(this.spanAt(index));
+  #textOf({ from, to }: Run): Uint8Array {
+    return this.json.subarray(this.#starts[from], this.#starts[to]! - 1);
+  }
+
+  /** In ascending order, from one pass over the hashes. Text that was written by hand may have a name twice. */
+  indexesOf(names: ReadonlySet<string>): number[] {
+    const hashes = (this.#hashes ??= this.#allHashes());
+    const isWanted = new Uint8Array(1 << HASH_BITS);
+    for (const name of names) isWanted[hashOfName(name)] = 1;
+    const indexes: number[] = [];
+    for (let index = 0; index < hashes.length; index++)
+      if (isWanted[hashes[index]!] === 1 && names.has(this.nameAt(index))) indexes.push(index);
+    return indexes;
+  }
+
+  #allHashes(): Uint16Array {
+    const hashes = new Uint16Array(this.memberCount);
+    for (let index = 0; index < hashes.length; index++) hashes[index] = this.#hashAt(index);
+    return hashes;
+  }
+
+  /** Escapes allow several spellings of a name, so a name with one is decoded first. */
+  #hashAt(index: number): number {
+    const { json } = this;
+    let hash = 0;
+    for (let at = this.#starts[index]! + 1; ; at++) {
+      const code = json[at]!;
+      if (code === QUOTE) return shortened(hash);
+      if (code === BACKSLASH) return hashOfName(this.nameAt(index));
+      hash = mixed(hash, code);
     }
-    return spans;
   }
 
-  /** `undefined` unless `json` has the same names in the same order, and then perhaps further ones. */
-  followedBy(json: string): NextVersion | undefined {
+  /** The text of a collection with only these members. */
+  jsonOf(indexes: readonly number[]): Uint8Array {
+    return this.#enclosed(indexes.map((from) => this.#textOf({ from, to: from + 1 })));
+  }
+
+  #enclosed(texts: readonly Uint8Array[]): Uint8Array {
+    const length = texts.reduce((sum, text) => sum + text.length + 1, 1);
+    const json = new Uint8Array(Math.max(2, length));
+    let at = 0;
+    for (const text of texts) {
+      json[at++] = COMMA;
+      json.set(text, at);
+      at += text.length;
+    }
+    json[0] = this.json[0]!;
+    json[json.length - 1] = this.json.at(-1)!;
+    return json;
+  }
+
+  /** The collection that consists of these pieces, which have at least one member. */
+  rearranged(given: readonly Piece[]): IndexedText {
+    const pieces = given.filter((piece) => countOf(piece) > 0);
+    const texts = pieces.map((piece) =>
+      typeof piece === "string" ? utf8(piece) : this.#textOf(piece),
+    );
+    const count = pieces.reduce((sum, piece) => sum + countOf(piece), 0);
+    const next = new IndexedText(this.kind, this.#enclosed(texts), new Int32Array(count + 1));
+    next.#hashes = this.#hashes && new Uint16Array(count);
+    let [index, start] = [0, 1];
+    for (const [at, piece] of pieces.entries()) {
+      next.#starts[index] = start;
+      if (typeof piece !== "string") next.#copyIndex(this, piece, index);
+      else if (next.#hashes !== undefined) next.#hashes[index] = next.#hashAt(index);
+      index += countOf(piece);
+      start += texts[at]!.length + 1;
+    }
+    next.#starts[count] = start;
+    return next;
+  }
+
+  /** @param index of the run's first member here, whose offset is set */
+  #copyIndex(source: IndexedText, { from, to }: Run, index: number): void {
+    const [old, starts] = [source.#starts, this.#starts];
+    const shift = starts[index]! - old[from]!;
+    if (shift === 0) starts.set(old.subarray(from, to), index);
+    else for (let at = from; at < to; at++) starts[index + at - from] = old[at]! + shift;
+    if (source.#hashes !== undefined) this.#hashes?.set(source.#hashes.subarray(from, to), index);
+  }
+
+  /** `undefined` unless `after` has the same names in the same order, and then perhaps further ones. */
+  followedBy(after: Uint8Array): NextVersion | undefined {
     const [before, old, count] = [this.json, this.#starts, this.memberCount];
-    const form = FORMS[this.kind];
+    const [form, text] = [FORMS[this.kind], validByteTextOf(after)];
     const { member, brackets } = form;
     const starts = old.slice();
-    const changed: string[] = [];
+    const changed: number[] = [];
     let shift = 0;
-    if (json[0] !== brackets[0]) return undefined;
+    if (text[0] !== brackets[0]) return undefined;
     for (let index = 0; index < count; index++) {
-      const differsAt = endOfCommon(before, json, old[index]!, shift);
+      const differsAt = endOfCommon(before, after, old[index]!, shift);
       for (; index < count - 1 && old[index + 1]! <= differsAt; index++) starts[index]! += shift;
       const start = (starts[index]! += shift);
-      const name = this.#quotedNameAt(index);
       member.lastIndex = start;
-      if (!json.startsWith(name, start) || !member.test(json)) return undefined;
-      const text = json.slice(start, member.lastIndex);
-      const isChanged = text !== before.slice(old[index], old[index + 1]! - 1);
-      if (isChanged && changed.push(text) > CHANGES_MAX) return undefined;
+      if (!text.startsWith(this.#quotedNameAt(index), start) || !member.test(text))
+        return undefined;
+      const was = this.#textOf({ from: index, to: index + 1 });
+      const isChanged = !equalTexts(was, after.subarray(start, member.lastIndex));
+      if (isChanged && changed.push(index) > CHANGES_MAX) return undefined;
       shift = member.lastIndex + 1 - old[index + 1]!;
-      if (index < count - 1 && json[member.lastIndex] !== ",") return undefined;
+      if (index < count - 1 && text[member.lastIndex] !== ",") return undefined;
     }
     const end = before.length + shift;
-    const rest = json.slice(end - 1) === brackets[1] ? [end] : startsAfterComma(json, end, form);
+    const rest = text.slice(end - 1) === brackets[1] ? [end] : startsAfterComma(text, end, form);
     if (rest === undefined || changed.length + rest.length > CHANGES_MAX) return undefined;
-    for (let at = 1; at < rest.length; at++) changed.push(json.slice(rest[at - 1], rest[at]! - 1));
+    for (let at = 0; at < rest.length - 1; at++) changed.push(count + at);
     const all = rest.length === 1 ? starts : new Int32Array(count + rest.length);
     if (all !== starts) all.set(starts);
     all.set(rest, count);
-    return { indexed: new IndexedText(this.kind, json, all), changed };
+    return { indexed: new IndexedText(this.kind, new Uint8Array(after), all), changed };
   }
+}
+
+/** Empty unless the bytes are UTF-8. */
+function validByteTextOf(json: Uint8Array): string {
+  const text = utf8Text(json) ?? "";
+  return text === "" || text.length === json.length ? text : byteText(json);
+}
+
+const countOf = (piece: Piece): number => (typeof piece === "string" ? 1 : piece.to - piece.from);
+
+const mixed = (hash: number, code: number): number => ((hash << 5) - hash + code) | 0;
+/** Multiplicative hashing (Knuth). */
+const shortened = (hash: number): number => Math.imul(hash, 0x9e3779b1) >>> (32 - HASH_BITS);
+
+function hashOfName(name: string): number {
+  let hash = 0;
+  for (let at = 0; at < name.length; at++) hash = mixed(hash, name.charCodeAt(at));
+  return shortened(hash);
 }
 
 function startsAfterComma(json: string, first: number, form: Form): number[] | undefined {
@@ -151,12 +241,12 @@ function startsFrom(json: string, first: number, { member, brackets }: Form): nu
 }
 
 /** The first offset from `start` on at which `before` ends, or differs from `after` at that offset plus `shift`. */
-function endOfCommon(before: string, after: string, start: number, shift: number): number {
+function endOfCommon(before: Uint8Array, after: Uint8Array, start: number, shift: number): number {
   let at = start;
   for (const stride of STRIDES)
     while (
       at + stride <= before.length &&
-      before.slice(at, at + stride) === after.slice(at + shift, at + shift + stride)
+      equalTexts(before.subarray(at, at + stride), after.subarray(at + shift, at + shift + stride))
     )
       at += stride;
   return at;

@@ -13,11 +13,12 @@
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { byteText, byteTextOfJson, bytesOfText, jsonTextOf } from "../byte-text.ts";
 import { scoreOf, scoreText } from "../reply.ts";
+import type { EditedList } from "./edited-list.ts";
 
 export type Value =
   | { readonly kind: "string"; readonly text: string }
   | { readonly kind: "hash"; readonly items: Map<string, string> }
-  | { readonly kind: "list"; readonly items: string[] }
+  | { readonly kind: "list"; readonly items: string[] | EditedList }
   | { readonly kind: "set"; readonly items: Set<string> }
   | { readonly kind: "zset"; readonly items: Map<string, number> };
 
@@ -44,15 +45,18 @@ export function encodeValue(value: Value): StoredValue {
 
 function jsonOf(value: Exclude<Value, { readonly kind: "string" }>): string {
   if (value.kind === "hash" || value.kind === "zset") return `{${memberTexts(value).join(",")}}`;
-  return JSON.stringify([...value.items].map(jsonTextOf));
+  const items = value.kind === "list" ? value.items.slice() : [...value.items];
+  return JSON.stringify(items.map(jsonTextOf));
+}
+
+export function jsonStringOf(text: string): string {
+  return JSON.stringify(jsonTextOf(text));
 }
 
 /** The JSON text of each member: `"name":value`, or a string. */
-export function memberTexts(value: Exclude<Value, { readonly kind: "string" }>): string[] {
-  if (value.kind === "list" || value.kind === "set")
-    return Array.from(value.items, (item) => JSON.stringify(jsonTextOf(item)));
-  if (value.kind === "hash")
-    return pairsOf(value.items, (text) => JSON.stringify(jsonTextOf(text)));
+export function memberTexts(value: ValueOf<"hash" | "set" | "zset">): string[] {
+  if (value.kind === "set") return Array.from(value.items, jsonStringOf);
+  if (value.kind === "hash") return pairsOf(value.items, jsonStringOf);
   return pairsOf(value.items, (score) =>
     Number.isFinite(score) ? scoreText(score) : `"${scoreText(score)}"`,
   );
@@ -64,9 +68,7 @@ function pairsOf<Member>(
   write: (value: Member) => string,
 ): string[] {
   const written: string[] = [];
-  members.forEach((value, name) =>
-    written.push(`${JSON.stringify(jsonTextOf(name))}:${write(value)}`),
-  );
+  members.forEach((value, name) => written.push(`${jsonStringOf(name)}:${write(value)}`));
   return written;
 }
 
@@ -74,7 +76,7 @@ function pairsOf<Member>(
 export function textLengthOf(value: Value): number {
   if (value.kind === "string") return value.text.length;
   let length = 0;
-  for (const name of value.kind === "list" ? value.items : value.items.keys())
+  for (const name of value.kind === "list" ? value.items.slice() : value.items.keys())
     length += name.length;
   if (value.kind === "hash") for (const text of value.items.values()) length += text.length;
   return length;

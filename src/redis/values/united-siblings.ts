@@ -32,19 +32,20 @@ function unionOf(older: Value, newer: Value): Value | undefined {
       return { kind: "zset", items: new Map([...older.items, ...newer.items]) };
     case "list":
       if (newer.kind !== "list") return undefined;
-      return { kind: "list", items: [...newer.items, ...missingIn(newer.items, older.items)] };
+      return { kind: "list", items: withMissing(newer.items.slice(), older.items.slice()) };
     default:
       return unreachable(older);
   }
 }
 
-/** The items of `older` beyond the number of times that `newer` has them. */
-function missingIn(newer: readonly string[], older: readonly string[]): readonly string[] {
+/** `newer`, and then the items of `older` beyond the number of times that `newer` has them. */
+function withMissing(newer: readonly string[], older: readonly string[]): string[] {
   const counts = new Map<string, number>();
   for (const item of newer) counts.set(item, (counts.get(item) ?? 0) + 1);
-  return older.filter((item) => {
+  const missing = older.filter((item) => {
     const left = counts.get(item) ?? 0;
     counts.set(item, left - 1);
     return left <= 0;
   });
+  return [...newer, ...missing];
 }
