@@ -23,6 +23,7 @@ const FILES: Readonly<Record<string, string>> = {
   path: "path",
   http: "http",
   redis: "redis",
+  collections: "collections",
   depth: "depth",
   soak: "soak",
   shapes: "shapes",
