@@ -47,7 +47,7 @@ export async function fuzzRequests(range: SeedRange): Promise<Outcome> {
   return overSeeds(range, async (seed) => {
     const http = new HttpRun(seed);
     http.send(REQUESTS);
-    const sockets = new SocketRun(seed);
+    const sockets = await SocketRun.start(seed);
     try {
       await sockets.send(CONNECTIONS);
     } finally {

@@ -6,7 +6,7 @@ import { LISTENERS_MAX } from "../../src/http/observe/live-feed.ts";
 import { STREAMS_MAX, STREAMS_OF_TOKEN_MAX } from "../../src/http/request/answer-places.ts";
 import { TokenTable } from "../../src/http/tokens/token-table.ts";
 import { fixture, problemOf } from "../http/fixture.ts";
-import { ManualClock } from "../support/fakes/fake-kv.ts";
+import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { bearer, entry } from "./closed-node.ts";
 
 const digest = (text: string): Uint8Array => createHash("sha256").update(text).digest();
@@ -16,9 +16,9 @@ async function stocked(isClosed: boolean) {
   const table = new TokenTable(
     ["hoarder", "boss", "third"].map((id) => entry(id, ["read", "write"])),
   );
-  const clock = new ManualClock();
+  const clock = new TurnClock();
   const access = new Access(table, digest, clock);
-  const f = fixture(isClosed ? { access, clock } : { clock });
+  const f = await fixture(isClosed ? { access, clock } : { clock });
   const response = await f.send("PUT /v1/kv/demo/a", "x", bearer("boss"));
   expect(response.status).toBe(204);
   return f;

@@ -4,21 +4,21 @@ import { expect, test } from "bun:test";
 import { Access } from "../../src/http/gate/access.ts";
 import { TokenTable } from "../../src/http/tokens/token-table.ts";
 import { fixture } from "../http/fixture.ts";
-import { ManualClock } from "../support/fakes/fake-kv.ts";
+import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { bearer, entry } from "./closed-node.ts";
 
 const digest = (text: string): Uint8Array => createHash("sha256").update(text).digest();
 
 /** Listens as `reader` and as `guest`, lets time pass after `change`, and says of which streams the end has come. */
 async function endsAfter(
-  change: (access: Access, clock: ManualClock) => void,
+  change: (access: Access, clock: TurnClock) => void,
 ): Promise<readonly boolean[]> {
-  const clock = new ManualClock();
-  clock.nowMs = Date.parse("2026-01-01T00:00:00Z");
+  const clock = new TurnClock();
+  clock.setWall(Date.parse("2026-01-01T00:00:00Z"));
   const guest = entry("guest", ["read"], { expiresAt: "2026-01-01T00:01:00Z" });
   const table = new TokenTable([entry("reader", ["read"]), guest]);
   const access = new Access(table, digest, clock);
-  const { send } = fixture({ access, clock });
+  const { send } = await fixture({ access, clock });
   const ended: boolean[] = [];
   const streams = await Promise.all(
     ["reader", "guest"].map((id) => send("GET /v1/admin/live", null, bearer(id))),
@@ -41,7 +41,7 @@ async function drain(reader: { read(): Promise<{ done: boolean }> }): Promise<vo
   while (!(await reader.read()).done);
 }
 
-async function pass(clock: ManualClock): Promise<void> {
+async function pass(clock: TurnClock): Promise<void> {
   for (let second = 0; second < 3; second++) {
     clock.advance(1000);
     await clock.sleep(0);

@@ -4,7 +4,8 @@ import { describe, expect, test } from "bun:test";
 import { Access } from "../../src/http/gate/access.ts";
 import { TokenTable } from "../../src/http/tokens/token-table.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "../http/fixture.ts";
-import { ManualClock } from "../support/fakes/fake-kv.ts";
+import { until } from "../harness/until.ts";
+import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { bearer, entry } from "./closed-node.ts";
 
 const digest = (text: string): Uint8Array => createHash("sha256").update(text).digest();
@@ -14,14 +15,14 @@ const BOSS = entry("boss", ["read", "write"]);
 
 interface Scene extends Fixture {
   readonly access: Access;
-  readonly clock: ManualClock;
+  readonly clock: TurnClock;
 }
 
 async function scene(guest = GUEST): Promise<Scene> {
-  const clock = new ManualClock();
-  clock.nowMs = BEGIN_MS;
+  const clock = new TurnClock();
+  clock.setWall(BEGIN_MS);
   const access = new Access(new TokenTable([BOSS, guest]), digest, clock);
-  return { ...fixture({ access, clock }), access, clock };
+  return { ...(await fixture({ access, clock })), access, clock };
 }
 
 /** Ways in which a token comes to allow less than it did. */
@@ -88,14 +89,15 @@ describe.each(ENDS)("a token that %s", (_, guest, change, status, code) => {
     const { body, say } = slowBody();
     const answer = f.send("POST /v1/import/demo", body, bearer("guest"));
     say(FIRST_LINES);
+    await until("the first record is stored", () => f.spy.writeCount > 0);
     await settle();
-    expect(f.kv.writeCount).toBe(1);
+    expect(f.spy.writeCount).toBe(1);
     change(f);
     f.clock.advance(1000);
     say('{"key":"b","value":"2"}\n');
     const problem = await problemOf(await answer, status, code);
     expect(problem).toMatchObject({ imported: 1, failed: 0 });
-    expect(f.kv.writeCount).toBe(1);
+    expect(f.spy.writeCount).toBe(1);
   });
 
   test("ends bodies that nobody hears anything of", async () => {
@@ -109,13 +111,13 @@ describe.each(ENDS)("a token that %s", (_, guest, change, status, code) => {
     change(f);
     f.clock.advance(1000);
     for (const answer of bodies) await problemOf(await answer, status, code);
-    expect(f.kv.writeCount).toBe(0);
+    expect(f.spy.writeCount).toBe(0);
   });
 
   test("breaks an export and a listing as lines", async () => {
     const f = await scene(guest);
-    for (let i = 0; i < 2000; i++)
-      await f.send(`PUT /v1/kv/demo/${i}`, "x".repeat(200), bearer("boss"));
+    for (let i = 0; i < 100; i++)
+      await f.send(`PUT /v1/kv/demo/${i}`, "x".repeat(4000), bearer("boss"));
     const lines = { ...bearer("guest"), Accept: "application/x-ndjson" };
     const streams = [
       await f.send("GET /v1/export/demo", null, bearer("guest")),
@@ -132,7 +134,7 @@ describe.each(ENDS)("a token that %s", (_, guest, change, status, code) => {
   test("stops a batch between its operations", async () => {
     const f = await scene(guest);
     let open = (): void => undefined;
-    f.kv.writeGate = new Promise((resolve) => (open = resolve));
+    f.spy.writeGate = new Promise((resolve) => (open = resolve));
     const ops = Array.from({ length: 100 }, (__, i) => ({
       op: "put",
       bucket: "demo",

@@ -19,7 +19,7 @@ import type { Link, Transport } from "../../src/ports/transport.ts";
 import { bunPeers, quietLogger } from "../ports/bun-peers.ts";
 import { ManualClock } from "../harness/fakes/manual-clock.ts";
 import { A, answer, B } from "../support/peer-pair.ts";
-import { CountingRandom } from "../support/fakes/fake-kv.ts";
+import { Prng } from "../../src/base/prng.ts";
 import { testTls } from "../support/test-certificates.ts";
 
 /** On a machine that may be busy. */
@@ -74,7 +74,7 @@ async function opened(certified: readonly string[]): Promise<[boolean, string | 
   const quiet = { opened() {}, failed() {}, message() {}, ended() {} };
   const ports = {
     clock: new ManualClock(),
-    random: new CountingRandom(),
+    random: new Prng(1),
     logger: quietLogger,
     transport: { connect } as Transport, // nothing else of it is used
     hello: () => helloOf(B),

@@ -323,13 +323,13 @@ test("the responses about the cluster", async () => {
   await call(202, "POST /v1/admin/drain");
 });
 
-test("the responses that need a failed node, a suspect record or a link, from the routes over a fake node", async () => {
+test("the responses that need a failed node, a suspect record or a link, from the routes over a fake administration", async () => {
   const links = {
     summaries: () => [],
     answer: async () => new Uint8Array([1]),
     expectFree: async () => {},
   };
-  const { send, admin } = fixture({ links });
+  const { send, admin } = await fixture({ links });
   admin.suspected = [{ id: "s1" }];
   for (const [path, body] of [
     ["/v1/cluster/nodes/n3/leave", "{}"],

@@ -27,7 +27,7 @@ describe("damaged requests", () => {
   );
 
   test(`on real connections they end, and the server still serves (seed ${SEED})`, async () => {
-    const run = new SocketRun(SEED);
+    const run = await SocketRun.start(SEED);
     try {
       await run.send(CONNECTIONS);
     } finally {

@@ -10,7 +10,9 @@ import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-serv
 import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { FakeAdmin, FakeKv } from "../support/fakes/fake-kv.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
+import { FakeAdmin } from "../support/fakes/fake-admin.ts";
+import { KvSpy } from "../support/kv-spy.ts";
 import { drawRequest, type KnownTokens, wireBytesOf } from "./http-requests.ts";
 import { mutated } from "./mutate.ts";
 
@@ -25,18 +27,22 @@ export class SocketRun {
   refused = 0;
   answered = 0;
   private readonly prng: Prng;
-  private readonly kv: FakeKv;
+  private readonly spy: KvSpy;
   private readonly server: HttpServer;
 
-  constructor(seed: number) {
+  static async start(seed: number): Promise<SocketRun> {
+    // On this clock the node never yields to the event loop, so it responds before the end of the connection is seen.
+    return new SocketRun(seed, await KvSpy.start(new ManualClock()));
+  }
+
+  private constructor(seed: number, spy: KvSpy) {
     this.prng = new Prng(`sockets/${seed}`);
-    const clock = new BunClock();
-    this.kv = new FakeKv(clock);
+    this.spy = spy;
     const app = createApp({
-      kv: this.kv,
+      kv: spy.kv,
       admin: new FakeAdmin(),
       random: new BunRandom(),
-      clock,
+      clock: new BunClock(),
       logger: silentLogger,
       metrics: new Metrics(),
     });
@@ -49,10 +55,10 @@ export class SocketRun {
   }
 
   private async tryOne(): Promise<void> {
-    const { prng, kv } = this;
+    const { prng, spy } = this;
     const [one, other] = [1, 2].map(() => wireBytesOf(drawRequest(prng, NO_TOKENS)));
     const bytes = mutated(prng, one!, other!);
-    const before = kv.writeCount;
+    const before = spy.writeCount;
     const statuses = await this.statusesOf(bytes);
     this.connections++;
     const fail = (what: string): never => {
@@ -65,7 +71,7 @@ export class SocketRun {
     const isRefused = statuses.every((status) => status >= 400);
     // Of an import that breaks off the lines before stay: they are written as they come.
     const mayWrite = Buffer.from(bytes).includes("/v1/import/");
-    if (isRefused && !mayWrite && kv.writeCount !== before)
+    if (isRefused && !mayWrite && spy.writeCount !== before)
       fail(`refused with ${statuses.join()} and written`);
     if (statuses.length === 0) this.unanswered++;
     else if (isRefused) this.refused++;

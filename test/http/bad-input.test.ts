@@ -1,4 +1,4 @@
-/** Bad input, as far as the REST face decides about it. That nothing is written shows in the fake's count of writes. */
+/** Bad input, as far as the REST face decides about it. That nothing is written shows in the replica's count of writes. */
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { base64url } from "../../src/base/bytes.ts";
@@ -17,21 +17,22 @@ async function refused(
   headers: Record<string, string> = {},
   body: RequestInit["body"] = null,
 ): Promise<Record<string, unknown>> {
-  const before = f.kv.writeCount;
+  const before = f.spy.writeCount;
   const problem = await problemOf(await f.send(line, body, headers), status, code);
-  expect(f.kv.writeCount).toBe(before);
+  expect(f.spy.writeCount).toBe(before);
   return problem;
 }
 
 /** The bytes under exactly this key, past the REST face. */
 function stored(f: Fixture, key: Uint8Array): Uint8Array {
-  const consistency = consistencyFor("ONE", f.kv.bucket("demo"), 1);
-  return f.kv.read("demo", key, { consistency, timeoutMs: 1000, session: "" }).siblings[0]!.value;
+  const consistency = consistencyFor("ONE", f.kv.buckets.properties("demo"), 1);
+  return f.kv.keys.read("demo", key, { consistency, timeoutMs: 1000, session: "" }).siblings[0]!
+    .value;
 }
 
 describe("HTTP and headers", () => {
   test("a known method on a route that has not got it is 405 with Allow", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const method of ["OPTIONS", "POST"]) {
       const response = await f.send(`${method} /v1/kv/demo/a`);
       expect(response.headers.get("allow")).toBe("GET, HEAD, PUT, PATCH, DELETE");
@@ -42,7 +43,7 @@ describe("HTTP and headers", () => {
   });
 
   test("an unknown route is no-such-route, a missing key is key-not-found", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const path of [
       "/v1",
       "/v1/kv",
@@ -58,7 +59,7 @@ describe("HTTP and headers", () => {
   });
 
   test("a foreign host is refused with 421, our names are not", async () => {
-    const f = fixture({ hosts: ["kv.example"] });
+    const f = await fixture({ hosts: ["kv.example"] });
     for (const host of [
       "evil.example",
       "localhost.evil.example",
@@ -80,13 +81,13 @@ describe("HTTP and headers", () => {
   });
 
   test("a wildcard bind answers to any address and to no unknown name", async () => {
-    const f = fixture({ hosts: ["0.0.0.0"] });
+    const f = await fixture({ hosts: ["0.0.0.0"] });
     expect((await f.send("PUT http://10.0.0.1:7001/v1/kv/demo/a", "x")).status).toBe(204);
     await refused(f, "PUT http://evil.example/v1/kv/demo/a", 421, "wrong-cluster", {}, "x");
   });
 
   test("Content-Encoding is kept on a value and refused on a JSON route", async () => {
-    const f = fixture();
+    const f = await fixture();
     await f.send("PUT /v1/kv/demo/a", new Uint8Array([31, 139, 8]), { "Content-Encoding": "gzip" });
     const get = await f.send("GET /v1/kv/demo/a");
     expect([get.headers.get("content-encoding"), (await get.bytes()).length]).toEqual(["gzip", 3]);
@@ -97,7 +98,7 @@ describe("HTTP and headers", () => {
   });
 
   test("a wrong Content-Type on a JSON route is 415", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const type of [
       "text/plain",
       "application/xml",
@@ -116,7 +117,7 @@ describe("HTTP and headers", () => {
   });
 
   test("an impossible Accept is 406", async () => {
-    const f = fixture();
+    const f = await fixture();
     await f.send("PUT /v1/kv/demo/a", "x", { "Content-Type": "text/css" });
     const png = { Accept: "image/png" };
     await refused(f, "GET /v1/kv/demo/a", 406, "not-acceptable", png);
@@ -144,7 +145,7 @@ describe("HTTP and headers", () => {
   });
 
   test("JSON that is broken, doubled, deep or poisonous is bad-json, and no prototype changes", async () => {
-    const f = fixture();
+    const f = await fixture();
     const deep = (depth: number): string => `{"n":${"[".repeat(depth)}${"]".repeat(depth)}}`;
     for (const body of [
       "",
@@ -170,7 +171,7 @@ describe("HTTP and headers", () => {
   });
 
   test("an unknown JSON field is named", async () => {
-    const f = fixture();
+    const f = await fixture();
     const problem = await refused(
       f,
       "PUT /v1/buckets/demo",
@@ -185,7 +186,7 @@ describe("HTTP and headers", () => {
   });
 
   test("an unknown consistency is refused on reads, writes and deletes", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const line of [
       "GET /v1/kv/demo/a",
       "PUT /v1/kv/demo/a",
@@ -200,7 +201,7 @@ describe("HTTP and headers", () => {
   });
 
   test("a repeated X-Consistency with two values is refused", async () => {
-    const f = fixture();
+    const f = await fixture();
     const headers = new Headers();
     headers.append("X-Consistency", "ONE");
     headers.append("X-Consistency", "ALL");
@@ -208,11 +209,11 @@ describe("HTTP and headers", () => {
     const response = await f.app.fetch(new Request(url, { method: "PUT", headers, body: "x" }));
     await problemOf(response, 400, "bad-consistency");
     await refused(f, "PUT /v1/kv/demo/a?consistency=ONE&consistency=ALL", 400, "bad-consistency");
-    expect(f.kv.writeCount).toBe(0);
+    expect(f.spy.writeCount).toBe(0);
   });
 
   test("R or W of 0, below, above N, 1e3 or 2.5 is refused", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const value of ["0", "-1", "4", "1e3", "2.5"]) {
       await refused(
         f,
@@ -229,7 +230,7 @@ describe("HTTP and headers", () => {
   });
 
   test("a timeout of 0, below, above 60 s or without unit is refused", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const timeout of ["0ms", "0s", "-1s", "61s", "60001ms", "250", "2m", "", "NaN", "1e3ms"]) {
       await refused(f, "PUT /v1/kv/demo/a", 400, "bad-timeout", { "X-Timeout": timeout }, "x");
     }
@@ -238,7 +239,7 @@ describe("HTTP and headers", () => {
   });
 
   test("If-Match and If-None-Match are both judged, and tags without quotes are refused", async () => {
-    const f = fixture();
+    const f = await fixture();
     const both = { "If-Match": "*", "If-None-Match": "*" };
     await refused(f, "PUT /v1/kv/demo/a", 412, "precondition-failed", both, "x");
     const tags = (count: number): string => new Array(count).fill('"a,b"').join(", ");
@@ -256,7 +257,7 @@ describe("HTTP and headers", () => {
   });
 
   test("If-Match that is not current is 412 with the current version and context", async () => {
-    const f = fixture();
+    const f = await fixture();
     await f.send("PUT /v1/kv/demo/a", "1");
     const current = await f.send("GET /v1/kv/demo/a");
     for (const line of ["PUT /v1/kv/demo/a", "DELETE /v1/kv/demo/a"]) {
@@ -268,11 +269,11 @@ describe("HTTP and headers", () => {
       await problemOf(response, 412, "precondition-failed");
     }
     await refused(f, "PUT /v1/kv/demo/none", 412, "precondition-failed", { "If-Match": "*" }, "x");
-    expect(f.kv.writeCount).toBe(1);
+    expect(f.spy.writeCount).toBe(1);
   });
 
   test("a context that is no token, of another key or above 8 KiB is refused", async () => {
-    const f = fixture();
+    const f = await fixture();
     const token = (await f.send("PUT /v1/kv/demo/a", "1")).headers.get("x-causal-context")!;
     for (const context of ["not base64!", "AAAA", `${token}=x`, "a".repeat(8193)]) {
       await refused(
@@ -295,12 +296,12 @@ describe("HTTP and headers", () => {
   });
 
   test("an Idempotency-Key reused with another body is 422, with the same body one write", async () => {
-    const f = fixture();
+    const f = await fixture();
     const headers = { "Idempotency-Key": "k1" };
     const first = await f.send("PUT /v1/kv/demo/a", "x", headers);
     const again = await f.send("PUT /v1/kv/demo/a", "x", headers);
     expect(again.headers.get("x-causal-context")).toBe(first.headers.get("x-causal-context"));
-    expect(f.kv.writeCount).toBe(1);
+    expect(f.spy.writeCount).toBe(1);
     await refused(f, "PUT /v1/kv/demo/a", 422, "idempotency-mismatch", headers, "y");
     for (const bad of ["", "a".repeat(201)]) {
       await refused(f, "PUT /v1/kv/demo/a", 400, "bad-request", { "Idempotency-Key": bad }, "y");
@@ -308,7 +309,7 @@ describe("HTTP and headers", () => {
   });
 
   test("a TTL of 0, below, no number or beyond the year 9999 is refused", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const ttl of [
       "0",
       "-1",
@@ -342,7 +343,7 @@ describe("HTTP and headers", () => {
   });
 
   test("a foreign Origin changes nothing, our own and configured ones may", async () => {
-    const f = fixture({ origins: ["https://admin.example"] });
+    const f = await fixture({ origins: ["https://admin.example"] });
     for (const origin of ["https://evil.example", "null", "http://localhost:9999"]) {
       for (const line of [
         "PUT /v1/kv/demo/a",
@@ -367,13 +368,13 @@ describe("HTTP and headers", () => {
   });
 
   test("metadata whose name cannot be a header's is 400, as a twin too", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const name of ["%20", "%C3%A9", "a%00", "a%0D%0Ab", ""])
       await refused(f, `PUT /v1/kv/demo/a?meta-${name}=1`, 400, "bad-request", {}, "x");
   });
 
   test("metadata above 4 KiB is 431, a type above 256 characters is 400", async () => {
-    const f = fixture();
+    const f = await fixture();
     const meta = (bytes: number) => ({ "X-Meta-A": "v".repeat(bytes - 1) });
     expect((await f.send("PUT /v1/kv/demo/a", "x", meta(4096))).status).toBe(204);
     await refused(f, "PUT /v1/kv/demo/a", 431, "metadata-too-large", meta(4097), "x");
@@ -384,7 +385,7 @@ describe("HTTP and headers", () => {
   });
 
   test("more than 16 query parameters or a broken escape in one is refused", async () => {
-    const f = fixture();
+    const f = await fixture();
     const query = (count: number) => Array.from({ length: count }, (_, i) => `p${i}=1`).join("&");
     expect((await f.send(`PUT /v1/kv/demo/a?${query(16)}`, "x")).status).toBe(204);
     await refused(f, `PUT /v1/kv/demo/a?${query(17)}`, 400, "bad-request", {}, "x");
@@ -394,7 +395,7 @@ describe("HTTP and headers", () => {
 
 describe("keys and values", () => {
   test("an empty key is bad-key", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const method of ["GET", "PUT", "DELETE"]) {
       await refused(f, `${method} /v1/kv/demo/`, 400, "bad-key");
       await refused(f, `${method} /v1/kv64/demo/`, 400, "bad-key");
@@ -402,7 +403,7 @@ describe("keys and values", () => {
   });
 
   test("a key of 256 bytes is taken, of 257 is key-too-long, counted after decoding", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const key of ["k".repeat(256), "%41".repeat(256), "%C3%A9".repeat(128)]) {
       expect((await f.send(`PUT /v1/kv/demo/${key}`, "x")).status).toBe(204);
     }
@@ -412,7 +413,7 @@ describe("keys and values", () => {
   });
 
   test("a broken percent-escape or broken UTF-8 is bad-key-encoding", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const key of [
       "%zz",
       "%",
@@ -434,7 +435,7 @@ describe("keys and values", () => {
   });
 
   test("unlike keys stay unlike, byte for byte", async () => {
-    const f = fixture();
+    const f = await fixture();
     const keys = [
       "%00",
       "a%2Fb",
@@ -454,7 +455,7 @@ describe("keys and values", () => {
   });
 
   test("1,000 keys of random bytes round-trip, in both forms of the path", async () => {
-    const f = fixture();
+    const f = await fixture();
     const bytes = fc.uint8Array({ minLength: 1, maxLength: 256 });
     await fc.assert(
       fc.asyncProperty(bytes, async (key) => {
@@ -479,7 +480,7 @@ describe("keys and values", () => {
   });
 
   test(". and .. cannot arrive by path and are reached by base64url", async () => {
-    const f = fixture();
+    const f = await fixture();
     await refused(f, "PUT /v1/kv/demo/..", 404, "no-such-route", {}, "x");
     await refused(f, "PUT /v1/kv/demo/%2e%2e", 404, "no-such-route", {}, "x");
     for (const key of [".", ".."]) {
@@ -490,13 +491,13 @@ describe("keys and values", () => {
   });
 
   test("a/../b is the key b on arrival", async () => {
-    const f = fixture();
+    const f = await fixture();
     await f.send("PUT /v1/kv/demo/a/../b", "x");
     expect(await (await f.send("GET /v1/kv/demo/b")).text()).toBe("x");
   });
 
   test("a slash is a slash, raw or encoded; empty segments are kept", async () => {
-    const f = fixture();
+    const f = await fixture();
     await f.send("PUT /v1/kv/demo/a/b", "1");
     expect(await (await f.send("GET /v1/kv/demo/a%2Fb")).text()).toBe("1");
     await f.send("PUT /v1/kv/demo//a//", "2");
@@ -505,7 +506,7 @@ describe("keys and values", () => {
   });
 
   test("names of the language are ordinary keys", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const key of ["__proto__", "constructor", "toString", "hasOwnProperty"]) {
       await refused(f, `GET /v1/kv/demo/${key}`, 404, "key-not-found");
       await f.send(`PUT /v1/kv/demo/${key}`, key, { [`X-Meta-${key}`]: "m" });
@@ -520,7 +521,7 @@ describe("keys and values", () => {
   });
 
   test("a value of no bytes is stored and is not a missing one", async () => {
-    const f = fixture();
+    const f = await fixture();
     expect((await f.send("PUT /v1/kv/demo/a")).status).toBe(204);
     const get = await f.send("GET /v1/kv/demo/a");
     expect([get.status, await get.text()]).toEqual([200, ""]);
@@ -528,15 +529,15 @@ describe("keys and values", () => {
   });
 
   test("a value at the limit is taken, one byte more is 413", async () => {
-    const f = fixture();
-    await f.kv.setBucket("demo", "put", { valueBytesMax: 1000 });
+    const f = await fixture();
+    await f.kv.buckets.set("demo", "put", { valueBytesMax: 1000 });
     expect((await f.send("PUT /v1/kv/demo/a", new Uint8Array(1000))).status).toBe(204);
     await refused(f, "PUT /v1/kv/demo/a", 413, "value-too-large", {}, new Uint8Array(1001));
     await refused(f, "POST /v1/kv/demo", 413, "value-too-large", {}, new Uint8Array(1001));
   });
 
   test("all 256 byte values come back as they were", async () => {
-    const f = fixture();
+    const f = await fixture();
     const value = Uint8Array.from({ length: 65_536 }, (_, i) => i);
     await f.send("PUT /v1/kv/demo/a", value, { "Content-Type": "image/x-odd;a=b" });
     const get = await f.send("GET /v1/kv/demo/a");
@@ -545,7 +546,7 @@ describe("keys and values", () => {
   });
 
   test("a missing key has no context, a deleted one has the tombstone's", async () => {
-    const f = fixture();
+    const f = await fixture();
     const never = await f.send("GET /v1/kv/demo/a");
     expect(never.headers.get("x-causal-context")).toBeNull();
     expect(never.headers.get("x-tombstone")).toBeNull();
@@ -560,8 +561,8 @@ describe("keys and values", () => {
   });
 
   test("a delete without context deletes what is there", async () => {
-    const f = fixture();
-    await f.kv.setBucket("demo", "put", { blindPut: "sibling" });
+    const f = await fixture();
+    await f.kv.buckets.set("demo", "put", { blindPut: "sibling" });
     await f.send("PUT /v1/kv/demo/a", "1");
     await f.send("PUT /v1/kv/demo/a", "2");
     expect((await f.send("DELETE /v1/kv/demo/a")).status).toBe(204);
@@ -569,8 +570,8 @@ describe("keys and values", () => {
   });
 
   test("100 writers without context leave at most 50 siblings, and one context covers all", async () => {
-    const f = fixture();
-    await f.kv.setBucket("demo", "put", { blindPut: "sibling" });
+    const f = await fixture();
+    await f.kv.buckets.set("demo", "put", { blindPut: "sibling" });
     const writes = Array.from({ length: 100 }, (_, i) => f.send("PUT /v1/kv/demo/a", `v${i}`));
     const statuses = (await Promise.all(writes)).map(({ status }) => status);
     expect(statuses.filter((status) => status === 204)).toHaveLength(50);
@@ -585,7 +586,7 @@ describe("keys and values", () => {
   });
 
   test("a batch over 1,000 operations or 16 MiB is 413, a malformed operation refuses all", async () => {
-    const f = fixture();
+    const f = await fixture();
     const put = { op: "put", bucket: "demo", key: "a", value: "x" };
     const batch = (ops: unknown[]): string => JSON.stringify({ ops });
     const send = (ops: unknown[]) => f.send("POST /v1/batch", batch(ops), JSON_TYPE);
@@ -617,7 +618,7 @@ describe("keys and values", () => {
   });
 
   test("bucket names outside the rule are bad-bucket on every route that has one", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const bucket of ["Demo", "-a", "a".repeat(64), "a%20b", "%zz", "a%2Fb", "é"]) {
       for (const line of [
         `GET /v1/kv/${bucket}/a`,

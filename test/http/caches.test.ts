@@ -6,7 +6,7 @@ import { fixture } from "./fixture.ts";
 const kept = (answer: Response): string | null => answer.headers.get("cache-control");
 
 test("every route says no-store and nothing for pages of other sites, whatever it answers", async () => {
-  const f = fixture();
+  const f = await fixture();
   await f.send("PUT /v1/kv/demo/a", "x");
   const statuses = new Set<number>();
   for (const { method, path } of ROUTES) {
@@ -29,12 +29,12 @@ test("every route says no-store and nothing for pages of other sites, whatever i
 });
 
 test("so do answers of every kind to a read, ready-made ones too", async () => {
-  const f = fixture({ hosts: ["kv.example"] });
+  const f = await fixture({ hosts: ["kv.example"] });
   await f.send("PUT /v1/kv/demo/a", "x");
   const etag = (await f.send("GET /v1/kv/demo/a")).headers.get("etag")!;
   for (let times = 0; times < 5; times++)
     expect(kept(await f.send("GET /v1/kv/demo/a"))).toBe("no-store");
-  await f.kv.setBucket("demo", "put", { blindPut: "sibling" });
+  await f.kv.buckets.set("demo", "put", { blindPut: "sibling" });
   await f.send("PUT /v1/kv/demo/two", "x");
   await f.send("PUT /v1/kv/demo/two", "y");
   for (const [line, headers, status] of [

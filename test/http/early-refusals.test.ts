@@ -8,11 +8,13 @@ import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-serv
 import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { FakeAdmin, FakeKv } from "../support/fakes/fake-kv.ts";
+import { FakeAdmin } from "../support/fakes/fake-admin.ts";
+import { KvSpy } from "../support/kv-spy.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 
 const clock = new BunClock();
-const kv = new FakeKv(clock);
+const spy = await KvSpy.start();
+const { kv } = spy;
 const directory = mkdtempSync(join(tmpdir(), "hutch-early-refusals-"));
 const SIZES = [1_200_000, 5_000_000];
 /** What is refused before its body is read, and as what. */
@@ -101,7 +103,7 @@ describe("an early refusal", () => {
       expect(cases.map(([line, , , size], i) => `${line} ${size} ${statuses[i]}`)).toEqual(
         cases.map(([line, , status, size]) => `${line} ${size} ${status}`),
       );
-      expect(kv.writeCount).toBe(0);
+      expect(spy.writeCount).toBe(0);
     });
 
   test("reaches curl in the middle of a film, from a file and from a pipe", async () => {

@@ -1,15 +1,19 @@
-/** An application on a fake node, and requests with few words. */
+/** An application on the keys of a real node and a fake administration, and requests with few words. */
 import { expect } from "bun:test";
 import { type App, createApp } from "../../src/http/app.ts";
 import type { AppOptions } from "../../src/http/exchange/services.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { CountingRandom, FakeAdmin, FakeKv, ManualClock } from "../support/fakes/fake-kv.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { FakeAdmin } from "../support/fakes/fake-admin.ts";
+import { TurnClock } from "../support/fakes/turn-clock.ts";
+import { KvSpy } from "../support/kv-spy.ts";
 
 export interface Fixture {
   readonly app: App;
-  readonly kv: FakeKv;
+  readonly kv: KvSpy["kv"];
+  readonly spy: KvSpy;
   readonly admin: FakeAdmin;
-  readonly clock: ManualClock;
+  readonly clock: TurnClock;
   /** `method path`, for example `PUT /v1/kv/demo/a`. */
   send(
     line: string,
@@ -33,11 +37,13 @@ const SELF: NonNullable<AppOptions["self"]> = {
   settings: () => ({ preset: "local" }),
 };
 
-export function fixture(options: Partial<AppOptions> = {}): Fixture {
-  const clock = new ManualClock();
-  const kv = new FakeKv(clock);
+/** @param shared the node of many applications, which saves a start for each */
+export async function fixture(options: Partial<AppOptions> = {}, shared?: KvSpy): Promise<Fixture> {
+  const clock = new TurnClock();
+  const spy = shared ?? (await KvSpy.start(clock));
+  const { kv } = spy;
   const admin = new FakeAdmin();
-  const random = new CountingRandom();
+  const random = new Prng(1);
   const app = createApp({ kv, admin, random, clock, logger: silentLogger, self: SELF, ...options });
   const send: Fixture["send"] = async (line, body, headers) => {
     const [method = "", path = ""] = line.split(" ");
@@ -46,7 +52,7 @@ export function fixture(options: Partial<AppOptions> = {}): Fixture {
     const bytes = typeof body === "string" ? new TextEncoder().encode(body) : body;
     return app.fetch(new Request(url, { method, body: bytes ?? null, headers: headers ?? {} }));
   };
-  return { app, kv, admin, clock, send };
+  return { app, kv, spy, admin, clock, send };
 }
 
 /** The problem document of a response, which must be one in form and have this status and code. */

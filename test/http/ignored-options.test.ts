@@ -297,7 +297,7 @@ describe("any other option", () => {
   test("a page may read the header, and neither it nor the log grows with what a caller sends", async () => {
     const lines = [];
     const logger = loggerTo((_, event, fields) => lines.push(`${event} ${fields.option}`));
-    const f = fixture({ logger, origins: ["https://app.example"] });
+    const f = await fixture({ logger, origins: ["https://app.example"] });
     for (let round = 0; round < 3; round++) {
       const own = Array.from({ length: 12 }, (_, index) => `own${round}-${index}=1`).join("&");
       const query = `start=secret&%0D%0Ax:%E2%82%AC=1&${"x".repeat(999)}=1&${own}`;

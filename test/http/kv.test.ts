@@ -1,22 +1,39 @@
 import { describe, expect, test } from "bun:test";
+import { utf8 } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";
+import { GET, ONE } from "../harness/parts/one-node.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "./fixture.ts";
 
 const SIBLINGS = "application/vnd.hutch.siblings+json";
 
+/** The dots of the values of a key in `demo`, newest first, past the REST API. */
+async function dotsOf({ kv }: Fixture, key: string): Promise<string[]> {
+  return (await kv.keys.read("demo", utf8(key), GET)).siblings.map(({ dot }) => dot);
+}
+
 /** Two values of `demo/k` that do not know of each other, `a` the older one. */
 async function withSiblings() {
-  const f = fixture();
-  await f.kv.setBucket("demo", "put", { blindPut: "sibling" });
+  const f = await fixture();
+  await f.kv.buckets.set("demo", "put", { blindPut: "sibling" });
   await f.send("PUT /v1/kv/demo/k", "a", { "Content-Type": "text/plain" });
   f.clock.advance(1000);
   await f.send("PUT /v1/kv/demo/k", "b");
-  return f;
+  return { ...f, dots: await dotsOf(f, "k") };
 }
 
 describe("one key", () => {
   test("PUT then GET gives the bytes, the type and what the contract promises in headers", async () => {
-    const { send } = fixture();
+    const { send, kv } = await fixture();
+    // The counts of three replicas, which differ from each other.
+    const { keys } = kv;
+    const [read, write] = [keys.read.bind(keys), keys.write.bind(keys)];
+    const counts = { n: 3, ok: 2, primary: 2 };
+    const acks = { ...counts, hinted: 0, durable: 2 };
+    keys.effectiveN = () => 3;
+    keys.write = async (bucket, key, request) =>
+      Object.assign(await write(bucket, key, { ...request, consistency: ONE }), { acks });
+    keys.read = async (bucket, key) =>
+      Object.assign(await read(bucket, key, GET), { replies: counts });
     const put = await send("PUT /v1/kv/demo/hello", "world", { "Content-Type": "text/plain" });
     expect(put.status).toBe(204);
     expect(put.headers.get("x-acks")).toBe("n=3, ok=2, primary=2, hinted=0, durable=2");
@@ -37,7 +54,7 @@ describe("one key", () => {
   });
 
   test("HEAD has the headers of GET, the length too, and no body", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     await send("PUT /v1/kv/demo/hello", "world");
     const head = await send("HEAD /v1/kv/demo/hello");
     expect(head.status).toBe(200);
@@ -48,8 +65,7 @@ describe("one key", () => {
   });
 
   test("an answer of a smaller cluster names its effective N", async () => {
-    const { send, kv } = fixture();
-    kv.nodeCount = 1;
+    const { send } = await fixture();
     const put = await send("PUT /v1/kv/demo/a", "1");
     expect(put.headers.get("x-effective-n")).toBe("1");
     expect((await send("GET /v1/kv/demo/a")).headers.get("x-effective-n")).toBe("1");
@@ -61,14 +77,14 @@ describe("one key", () => {
   });
 
   test("the type that curl sends by default counts as not given", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     await send("PUT /v1/kv/demo/a", "x", { "Content-Type": "application/x-www-form-urlencoded" });
     const get = await send("GET /v1/kv/demo/a", undefined, { Accept: "image/png" });
     expect(get.headers.get("content-type")).toBe("application/octet-stream");
   });
 
   test("a value of a type is given to browsers so that it cannot run in the node's name", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     await send("PUT /v1/kv/demo/a", "<script>", { "Content-Type": "text/html" });
     const get = await send("GET /v1/kv/demo/a");
     expect(get.headers.get("content-security-policy")).toBe("sandbox");
@@ -76,7 +92,7 @@ describe("one key", () => {
   });
 
   test("only what a browser can do nothing with but play it is outside of the sandbox", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     for (const [type, policy] of [
       ["video/webm", null],
       ['audio/ogg; codecs="opus"', null],
@@ -94,7 +110,7 @@ describe("one key", () => {
   });
 
   test("DELETE is 204 whether or not the key is there, and its context lets a PUT follow", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     expect((await send("DELETE /v1/kv/demo/none")).status).toBe(204);
     await send("PUT /v1/kv/demo/a", "1");
     const deleted = await send("DELETE /v1/kv/demo/a");
@@ -107,7 +123,7 @@ describe("one key", () => {
   });
 
   test("metadata, encoding and expiry are stored and given back", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     await send("PUT /v1/kv/demo/a", "x", {
       "X-Meta-Owner": "ann",
       "X-Meta-Cafe": "caf\u00c3\u00a9",
@@ -122,7 +138,7 @@ describe("one key", () => {
   });
 
   test("X-Expires-At sets an instant, keep keeps the old one", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     await send("PUT /v1/kv/demo/a", "1", { "X-Expires-At": "2026-11-21T14:00:00+01:00" });
     const at = (await send("GET /v1/kv/demo/a")).headers.get("x-expires-at");
     expect(at).toBe("2026-11-21T13:00:00.000Z");
@@ -133,7 +149,7 @@ describe("one key", () => {
   });
 
   test("an expired key is a 404 that says tombstone", async () => {
-    const { send, clock } = fixture();
+    const { send, clock } = await fixture();
     await send("PUT /v1/kv/demo/a?ttl=60", "x");
     clock.advance(61_000);
     const get = await send("GET /v1/kv/demo/a");
@@ -142,12 +158,12 @@ describe("one key", () => {
   });
 
   test("every option has its twin in the query, and the header wins", async () => {
-    const { send, kv } = fixture();
+    const { send, spy } = await fixture();
     await send(
       "PUT /v1/kv/demo/a?consistency=ALL&ttl=2h&timeout=250ms&session=new&meta-Owner=a+b&content-type=text/plain&idempotency-key=i1",
       "x",
     );
-    expect(kv.lastWrite).toMatchObject({
+    expect(spy.lastWrite).toMatchObject({
       consistency: { level: "ALL" },
       expiry: { kind: "after", ttlMs: 7_200_000 },
       timeoutMs: 250,
@@ -160,17 +176,19 @@ describe("one key", () => {
       "X-Consistency": "ONE",
       "X-Timeout": "2s",
     });
-    expect(kv.lastRead).toMatchObject({ consistency: { level: "ONE" }, timeoutMs: 2000 });
+    expect(spy.lastRead).toMatchObject({ consistency: { level: "ONE" }, timeoutMs: 2000 });
     const token = (await send("GET /v1/kv/demo/a")).headers.get("x-causal-context")!;
     await send(`PUT /v1/kv/demo/a?context=${token}`, "y");
-    expect(kv.lastWrite?.context).toBe(token);
+    expect(spy.lastWrite?.context).toBe(token);
   });
 
   test("a session token is handed through and given back", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     const first = await send("PUT /v1/kv/demo/a", "1", { "X-Session": "new" });
     const token = first.headers.get("x-session")!;
+    await send("PUT /v1/kv/demo/a", "2");
     const second = await send("GET /v1/kv/demo/a", undefined, { "X-Session": token });
+    expect(second.headers.get("x-session")).toBeString();
     expect(second.headers.get("x-session")).not.toBe(token);
     await problemOf(
       await send("GET /v1/kv/demo/a", undefined, { "X-Session": "garbage" }),
@@ -200,8 +218,8 @@ describe("one key", () => {
     ] as const;
     /** What is written comes back with other siblings, as where others write at the same time. */
     const withState = (f: Fixture, other: object): void => {
-      const write = f.kv.write.bind(f.kv);
-      f.kv.write = async (...call) => {
+      const write = f.kv.keys.write.bind(f.kv.keys);
+      f.kv.keys.write = async (...call) => {
         const result = await write(...call);
         const siblings = result.state.siblings.map((sibling) => ({ ...sibling, ...other }));
         return { ...result, state: { ...result.state, siblings } };
@@ -216,34 +234,39 @@ describe("one key", () => {
         "",
         (f: Fixture) => {
           withState(f, { large: { sizeBytes: 10_000_000 } });
-          f.kv.readLarge = () => {
+          f.kv.keys.readLarge = () => {
             throw new HutchError("overloaded", "Cannot read");
           };
         },
       ],
     ])("%s", async (_, query, prepare) => {
       for (const [method, body, headers] of WRITES) {
-        const f = fixture();
+        const f = await fixture();
         prepare(f);
         const answer = await f.send(`${method} /v1/kv/demo/k${query}`, body, headers);
         expect(`${answer.status} ${await answer.text()}`).toBe("204 ");
         expect(answer.headers.get("x-acks")).not.toBeNull();
         expect(answer.headers.get("preference-applied")).toBeNull();
-        expect(f.kv.writeCount).toBe(1);
+        expect(f.spy.writeCount).toBe(1);
       }
     });
   });
 
   test("explain shows who holds what, also for an absent key", async () => {
-    const { send } = fixture();
+    const { send, kv } = await fixture();
+    const explain = kv.keys.explain.bind(kv.keys);
+    kv.keys.explain = async (...call) => {
+      const answer = await explain(...call);
+      return { ...answer, fallbacks: [{ ...answer.owners[0], node: "n2", role: "fallback" }] };
+    };
     const body = await jsonOf(await send("GET /v1/kv/demo/none?explain=1"));
-    expect(body).toMatchObject({ key: "none", partition: 7, equal: true });
+    expect(body).toMatchObject({ key: "none", partition: 14, equal: true });
     expect(body.owners[0]).toMatchObject({ node: "n1", role: "primary", reachable: true });
     expect(body.fallbacks[0].role).toBe("fallback");
   });
 
   test("If-None-Match of the current version is 304, of another one 200", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     await send("PUT /v1/kv/demo/a", "1");
     const etag = (await send("GET /v1/kv/demo/a")).headers.get("etag")!;
     const same = await send("GET /v1/kv/demo/a", undefined, { "If-None-Match": `"x", W/${etag}` });
@@ -264,7 +287,7 @@ describe("one key", () => {
   });
 
   test("a conditional write says that its condition was advisory", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     const first = await send("PUT /v1/kv/demo/a", "1", { "If-None-Match": "*" });
     expect(first.status).toBe(204);
     expect(first.headers.get("x-condition")).toBe("advisory");
@@ -272,8 +295,8 @@ describe("one key", () => {
   });
 
   test("a thrown promise becomes its problem, with Retry-After where trying again helps", async () => {
-    const { send, kv } = fixture();
-    kv.failure = new HutchError("unavailable", "Cannot read: no owner is up", { retry: "safe" });
+    const { send, spy } = await fixture();
+    spy.failure = new HutchError("unavailable", "Cannot read: no owner is up", { retry: "safe" });
     const unavailable = await send("GET /v1/kv/demo/a");
     expect(unavailable.headers.get("retry-after")).toBe("1");
     expect(await problemOf(unavailable, 503, "unavailable")).toMatchObject({
@@ -282,7 +305,7 @@ describe("one key", () => {
       key: "a",
       instance: "/v1/kv/demo/a",
     });
-    kv.failure = new HutchError("write-indeterminate", "1 of 2 acknowledgements", {
+    spy.failure = new HutchError("write-indeterminate", "1 of 2 acknowledgements", {
       data: { acks: [{ node: "n1", role: "primary", result: "ok" }] },
     });
     const problem = await problemOf(
@@ -297,7 +320,7 @@ describe("one key", () => {
     const logged: unknown[] = [];
     const log = (_event: string, fields?: unknown): void => void logged.push(fields);
     const quiet = (): void => undefined;
-    const { send, kv } = fixture({
+    const { send, spy } = await fixture({
       logger: { debug: quiet, info: quiet, warn: quiet, error: log },
     });
     for (const failure of [
@@ -305,7 +328,7 @@ describe("one key", () => {
       new HutchError("data-corrupt", "secret: table 7", { data: { file: "secret" } }),
       new HutchError("disk-stuck", "secret"),
     ]) {
-      kv.failure = failure;
+      spy.failure = failure;
       const response = await send("GET /v1/kv/demo/a");
       const code =
         failure instanceof HutchError && failure.code === "data-corrupt"
@@ -320,7 +343,7 @@ describe("one key", () => {
 
 describe("siblings", () => {
   test("are 300 with a JSON envelope by default, newest first", async () => {
-    const { send } = await withSiblings();
+    const { send, dots } = await withSiblings();
     const get = await send("GET /v1/kv/demo/k");
     expect(get.status).toBe(300);
     expect(get.headers.get("x-siblings")).toBe("2");
@@ -328,8 +351,8 @@ describe("siblings", () => {
     const body = await jsonOf(get);
     expect(body.context).toBe(get.headers.get("x-causal-context"));
     expect(body.siblings).toMatchObject([
-      { dot: "f.2", value: "b", meta: {} },
-      { dot: "f.1", value: "a", contentType: "text/plain" },
+      { dot: dots[0], value: "b", meta: {} },
+      { dot: dots[1], value: "a", contentType: "text/plain" },
     ]);
     expect(Object.keys(body.siblings[1])).toEqual(["dot", "hlc", "contentType", "meta", "value"]);
   });
@@ -343,19 +366,21 @@ describe("siblings", () => {
   });
 
   test("the vendor type gives the envelope with 200, also for one value", async () => {
-    const { send } = await withSiblings();
+    const f = await withSiblings();
+    const { send } = f;
     const accept = { Accept: SIBLINGS };
     const several = await send("GET /v1/kv/demo/k", undefined, accept);
     expect([several.status, several.headers.get("content-type")]).toEqual([200, SIBLINGS]);
     expect((await jsonOf(several)).siblings).toHaveLength(2);
     await send("PUT /v1/kv/demo/one", new Uint8Array([255, 0]));
     const one = await jsonOf(await send("GET /v1/kv/demo/one", undefined, accept));
-    expect(one.siblings).toMatchObject([{ dot: "f.1", valueB64: "_wA" }]);
+    const [dot] = await dotsOf(f, "one");
+    expect(one.siblings).toMatchObject([{ dot, valueB64: "_wA" }]);
     await problemOf(await send("GET /v1/kv/demo/none", undefined, accept), 404, "key-not-found");
   });
 
   test("multipart has each value byte for byte, and 300", async () => {
-    const { send } = await withSiblings();
+    const { send, dots } = await withSiblings();
     const get = await send("GET /v1/kv/demo/k", undefined, { Accept: "multipart/mixed" });
     expect(get.status).toBe(300);
     const boundary = /^multipart\/mixed; boundary=(\S+)$/.exec(
@@ -365,7 +390,7 @@ describe("siblings", () => {
     expect(parts).toHaveLength(4);
     expect(parts[1]).toEndWith("\r\n\r\nb\r\n");
     expect(parts[2]).toContain("Content-Type: text/plain\r\n");
-    expect(parts[2]).toContain("X-Dot: f.1\r\n");
+    expect(parts[2]).toContain(`X-Dot: ${dots[1]}\r\n`);
     expect(parts[3]).toBe("--\r\n");
   });
 
@@ -377,8 +402,8 @@ describe("siblings", () => {
   });
 
   test("dot= gives one of them, raw", async () => {
-    const { send } = await withSiblings();
-    const get = await send("GET /v1/kv/demo/k?dot=f.1");
+    const { send, dots } = await withSiblings();
+    const get = await send(`GET /v1/kv/demo/k?dot=${dots[1]}`);
     expect([get.status, await get.text()]).toEqual([200, "a"]);
     expect(get.headers.get("content-type")).toBe("text/plain");
     await problemOf(await send("GET /v1/kv/demo/k?dot=f.9"), 404, "key-not-found");
@@ -397,7 +422,7 @@ describe("siblings", () => {
   });
 
   test("all deleted is 404 with the context", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     await send("PUT /v1/kv/demo/a", "1");
     await send("DELETE /v1/kv/demo/a");
     const get = await send("GET /v1/kv/demo/a");
@@ -407,8 +432,8 @@ describe("siblings", () => {
   });
 
   test("a lww bucket says how many concurrent values it dropped", async () => {
-    const { send, kv } = fixture();
-    await kv.setBucket("demo", "put", { conflicts: "lww" });
+    const { send, kv } = await fixture();
+    await kv.buckets.set("demo", "put", { conflicts: "lww" });
     const first = await send("PUT /v1/kv/demo/a", "1");
     const context = first.headers.get("x-causal-context")!;
     await send("PUT /v1/kv/demo/a", "2");
@@ -420,7 +445,7 @@ describe("siblings", () => {
 
 describe("server-made keys", () => {
   test("POST is 201 with a Location that holds the value; keys sort by time", async () => {
-    const { send, clock } = fixture();
+    const { send, clock } = await fixture();
     const first = (await send("POST /v1/kv/demo", "1")).headers.get("location")!;
     clock.advance(1000);
     const second = await send("POST /v1/kv/demo", "2");
@@ -431,13 +456,13 @@ describe("server-made keys", () => {
   });
 
   test("a retry with the same Idempotency-Key is the same key and one write", async () => {
-    const { send, kv } = fixture();
+    const { send, spy } = await fixture();
     const headers = { "Idempotency-Key": "order 7/a%" };
     const first = await send("POST /v1/kv/demo", "x", headers);
     const again = await send("POST /v1/kv/demo", "x", headers);
     expect(again.status).toBe(201);
     expect(again.headers.get("location")).toBe(first.headers.get("location"));
-    expect(kv.writeCount).toBe(1);
+    expect(spy.writeCount).toBe(1);
     expect(await (await send(`GET ${first.headers.get("location")}`)).text()).toBe("x");
     await problemOf(await send("POST /v1/kv/demo", "y", headers), 422, "idempotency-mismatch");
   });
@@ -445,7 +470,7 @@ describe("server-made keys", () => {
   test.each(["jobs/7", "jobs/", "jobs//7", "jobs/../7", "jobs/.", ".."])(
     "the Location of key %s leads to it, as URLs go",
     async (key) => {
-      const { send } = fixture();
+      const { send } = await fixture();
       const written = await send("POST /v1/kv/demo", "x", { "Idempotency-Key": key });
       const location = written.headers.get("location");
       expect(new URL(location, "http://a").pathname.replaceAll("//", "/")).toBe(location);
@@ -455,10 +480,10 @@ describe("server-made keys", () => {
   );
 
   test("an Idempotency-Key used anew after its time makes a new key and keeps the old value", async () => {
-    const { send, clock } = fixture();
+    const { send, clock } = await fixture();
     const headers = { "Idempotency-Key": "1" };
     const old = (await send("POST /v1/kv/demo", "old", headers)).headers.get("location")!;
-    clock.advance(11 * 60_000);
+    clock.leap(11 * 60_000);
     const young = (await send("POST /v1/kv/demo", "new", headers)).headers.get("location")!;
     expect(young).not.toBe(old);
     expect((await send("POST /v1/kv/demo", "new", headers)).headers.get("location")).toBe(young);

@@ -9,7 +9,7 @@ const stageOf = (...changes: unknown[]): string => JSON.stringify({ changes });
 
 describe("GET /v1/cluster/layout", () => {
   test("shows the layout, what is staged, and how far a change is", async () => {
-    const { send, admin } = fixture();
+    const { send, admin } = await fixture();
     expect(await jsonOf(await send("GET /v1/cluster/layout"))).toMatchObject({
       version: 1,
       nodes: [{ id: "n1", partitions: 4 }],
@@ -45,7 +45,7 @@ describe("staging", () => {
   ];
 
   test("changes are staged, or only previewed, and the layout is the answer", async () => {
-    const { send, admin } = fixture();
+    const { send, admin } = await fixture();
     for (const verb of ["stage", "preview"]) {
       const response = await send(
         `POST /v1/cluster/layout/${verb}`,
@@ -62,7 +62,7 @@ describe("staging", () => {
   });
 
   test("what no change can be is 400, and nothing is asked of the node", async () => {
-    const { send, admin } = fixture();
+    const { send, admin } = await fixture();
     for (const [body, code] of [
       ["", "bad-json"],
       ["{}", "bad-request"],
@@ -89,7 +89,7 @@ describe("staging", () => {
 
 describe("changes that become a version", () => {
   test("apply and the changes of nodes are 202 with a job", async () => {
-    const { send, admin } = fixture();
+    const { send, admin } = await fixture();
     for (const [line, body, asked] of [
       ["apply", '{"version":7}', "apply 7"],
       ["apply", '{"version":7,"force":true}', "apply 7 forced"],
@@ -114,7 +114,7 @@ describe("changes that become a version", () => {
   });
 
   test("what may not be is 409 with its code", async () => {
-    const { send, admin } = fixture();
+    const { send, admin } = await fixture();
     for (const code of ["layout-conflict", "would-underreplicate", "node-alive"] as const) {
       admin.layout.failure = new HutchError(code, "Cannot: no");
       await problemOf(await send("POST /v1/cluster/nodes/n3/remove"), 409, code);
@@ -127,7 +127,7 @@ describe("changes that become a version", () => {
   });
 
   test("bad bodies are 400 and ask for nothing", async () => {
-    const { send, admin } = fixture();
+    const { send, admin } = await fixture();
     for (const [path, body, code] of [
       ["layout/apply", "", "bad-json"],
       ["layout/apply", "{}", "bad-request"],
@@ -148,7 +148,7 @@ describe("changes that become a version", () => {
 
 describe("upkeep", () => {
   test("repair and scrub say what they know, with their jobs", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     await send("POST /v1/admin/repair");
     await send("POST /v1/admin/scrub");
     expect(await jsonOf(await send("GET /v1/admin/repair"))).toMatchObject({
@@ -162,7 +162,7 @@ describe("upkeep", () => {
   });
 
   test("records held back are listed, and let in one by one", async () => {
-    const { send, admin } = fixture();
+    const { send, admin } = await fixture();
     admin.suspected = [{ id: "s1" }, { id: "s2" }];
     expect(await jsonOf(await send("GET /v1/admin/suspects"))).toEqual({
       suspects: [
@@ -177,7 +177,7 @@ describe("upkeep", () => {
 });
 
 test("the OpenAPI document says what the bodies of changes are", async () => {
-  const { send } = fixture();
+  const { send } = await fixture();
   const { paths } = await jsonOf(await send("GET /v1/openapi.json"));
   const bodyOf = (path: string) => paths[path].post.requestBody;
   const schemaOf = (path: string) => bodyOf(path).content["application/json"].schema;

@@ -21,7 +21,7 @@ async function next(reader: ReadableStreamDefaultReader<Uint8Array>): Promise<Li
   return JSON.parse(event!.data) as LiveSample;
 }
 
-/** Lets what was started end: the fake node answers at once. */
+/** Lets what was started end: the node answers at once. */
 async function turns(): Promise<void> {
   for (let i = 0; i < 20; i++) await Promise.resolve();
 }
@@ -35,7 +35,7 @@ async function pass(f: Fixture, ms: number): Promise<void> {
 
 describe("GET /v1/admin/live", () => {
   test("tells once a second what the node has answered since", async () => {
-    const f = fixture();
+    const f = await fixture();
     const reader = await listen(f);
     await pass(f, 0);
     f.clock.advance(0);
@@ -54,7 +54,7 @@ describe("GET /v1/admin/live", () => {
   });
 
   test("the sampler rests when nobody listens", async () => {
-    const f = fixture();
+    const f = await fixture();
     let asked = 0;
     const nodes = f.admin.nodes.bind(f.admin);
     f.admin.nodes = () => (asked++, nodes());
@@ -74,7 +74,7 @@ describe("GET /v1/admin/live", () => {
   });
 
   test("a page that is opened again is told at once, however long the one before is gone", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const goneMs of [0, 500, 999, 1000, 1500, 1999, 2000, 5000]) {
       const reader = await listen(f);
       await next(reader);
@@ -87,7 +87,7 @@ describe("GET /v1/admin/live", () => {
   });
 
   test("one listener too many is overloaded, and who goes makes room", async () => {
-    const f = fixture();
+    const f = await fixture();
     const readers = await Promise.all(Array.from({ length: LISTENERS_MAX }, () => listen(f)));
     await problemOf(await f.send(LIVE), 503, "overloaded");
     await readers[0]!.cancel();
@@ -96,7 +96,7 @@ describe("GET /v1/admin/live", () => {
   });
 
   test("a listener that takes nothing is let go, the others go on", async () => {
-    const f = fixture();
+    const f = await fixture();
     const idle = await listen(f);
     const busy = await listen(f);
     for (let second = 0; second < 40; second++) {
@@ -110,7 +110,7 @@ describe("GET /v1/admin/live", () => {
   });
 
   test("a node that drains ends the streams and begins none", async () => {
-    const f = fixture();
+    const f = await fixture();
     const reader = await listen(f);
     await pass(f, 1000);
     f.admin.readiness = () => ({ isReady: false, checks: { lifecycle: "draining" } });
@@ -121,7 +121,7 @@ describe("GET /v1/admin/live", () => {
   });
 
   test("a node that cannot tell for a second tells the next one", async () => {
-    const f = fixture();
+    const f = await fixture();
     const nodes = f.admin.nodes.bind(f.admin);
     const reader = await listen(f);
     await next(reader);
@@ -134,7 +134,7 @@ describe("GET /v1/admin/live", () => {
   });
 
   test("HEAD begins no stream, and another form is not acceptable", async () => {
-    const f = fixture();
+    const f = await fixture();
     expect((await f.send("HEAD /v1/admin/live")).status).toBe(200);
     const json = await f.send(LIVE, null, { Accept: "application/json" });
     await problemOf(json, 406, "not-acceptable");

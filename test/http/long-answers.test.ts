@@ -1,15 +1,22 @@
 /** Answers with many MB of values, many at once: so many that they fit into memory, made in slices, and the same as short ones. */
-import { describe, expect, test } from "bun:test";
+import { afterEach, describe, expect, test } from "bun:test";
 import { STREAMS_MAX } from "../../src/http/request/answer-places.ts";
+import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "./fixture.ts";
 
 const MIB = 1024 * 1024;
 const JSON_TYPE = { "Content-Type": "application/json" };
 
+const TICK_MS = 50;
+let ticking: Timer | undefined;
+afterEach(() => clearInterval(ticking));
+
 /** One key with a value of 2 MiB, and one with two such siblings. */
 async function stocked(options: Parameters<typeof fixture>[0] = {}): Promise<Fixture> {
-  const f = fixture(options);
-  await f.kv.setBucket("demo", "put", { valueBytesMax: 16 * MIB, blindPut: "sibling" });
+  // The node's time runs, because its exports take turns. That of the application stands, so no answer is too slow.
+  const f = await fixture({ clock: new TurnClock(), ...options });
+  ticking = setInterval(() => f.clock.advance(TICK_MS), 1);
+  await f.kv.buckets.set("demo", "put", { valueBytesMax: 16 * MIB, blindPut: "sibling" });
   const value = 'é"\n'.repeat(MIB / 2);
   await f.send("PUT /v1/kv/demo/one", value, { "Content-Type": "text/plain" });
   await f.send("PUT /v1/kv/demo/two", value);
@@ -96,16 +103,16 @@ describe("long answers", () => {
 
   test("64 films play at once, and one upload has the place of four", async () => {
     const f = await stocked();
-    await f.kv.setBucket("films", "put", { valueBytesMax: 2 ** 40 });
+    await f.kv.buckets.set("films", "put", { valueBytesMax: 2 ** 40 });
     await f.send("PUT /v1/kv/films/film", "v");
-    const { read } = f.kv;
-    f.kv.read = async (...call) => {
-      const state = await read.apply(f.kv, call);
+    const { read } = f.kv.keys;
+    f.kv.keys.read = async (...call) => {
+      const state = await read.apply(f.kv.keys, call);
       const large = { sizeBytes: 100 * MIB } as never;
       return { ...state, siblings: state.siblings.map((sibling) => ({ ...sibling, large })) };
     };
     let chunks = 0;
-    f.kv.readLarge = async function* () {
+    f.kv.keys.readLarge = async function* () {
       for (; ; chunks++) yield new Uint8Array(MIB);
     };
     const play = () => f.send("GET /v1/kv/films/film");
@@ -155,7 +162,7 @@ describe("long answers", () => {
   });
 
   test("a short one has its length, also where nothing but its head is wanted", async () => {
-    const f = fixture();
+    const f = await fixture();
     await f.send("PUT /v1/kv/demo/a", "é\0");
     for (const line of ["/v1/kv/demo?values=1", "/v1/kv/demo"]) {
       const head = await f.send(`HEAD ${line}`);

@@ -1,14 +1,14 @@
 /** Bodies as large as their routes allow, of shapes that take long: others are answered meanwhile, and what nobody needs is refused before it is read. */
 import { describe, expect, test } from "bun:test";
 import { ROUTES } from "../../src/http/routes.ts";
-import { ManualClock } from "../support/fakes/fake-kv.ts";
+import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "./fixture.ts";
 
 const JSON_TYPE = { "Content-Type": "application/json" };
 const MIB = 1024 * 1024;
 
 /** A look at it takes a tenth of a millisecond. */
-class BusyClock extends ManualClock {
+class BusyClock extends TurnClock {
   override monoMs(): number {
     this.nowMs += 0.1;
     return this.nowMs;
@@ -36,8 +36,8 @@ const put = (value: string) => ({ op: "put", bucket: "demo", key: "k", value });
 
 describe("long bodies", () => {
   test("a batch lets others in between the pieces of a string, and between its operations", async () => {
-    const f = fixture({ clock: new BusyClock() });
-    await f.kv.setBucket("demo", "put", { valueBytesMax: 16 * MIB });
+    const f = await fixture({ clock: new BusyClock() });
+    await f.kv.buckets.set("demo", "put", { valueBytesMax: 16 * MIB });
     const value = '"\n'.repeat(2 * MIB);
     const [one, turns] = await sent(f, "POST /v1/batch", JSON.stringify({ ops: [put(value)] }));
     expect((await jsonOf(one)).results[0].status).toBe(204);
@@ -50,8 +50,8 @@ describe("long bodies", () => {
   });
 
   test("an import lets others in between its lines, good, bad or empty, and inside of one", async () => {
-    const f = fixture({ clock: new BusyClock() });
-    await f.kv.setBucket("demo", "put", { valueBytesMax: 16 * MIB });
+    const f = await fixture({ clock: new BusyClock() });
+    await f.kv.buckets.set("demo", "put", { valueBytesMax: 16 * MIB });
     for (const [line, count] of [
       ["", 8 * MIB],
       ["{x}", 2000],
@@ -69,7 +69,7 @@ describe("long bodies", () => {
   });
 
   test("operation 1,001 of a batch is 413, whatever it and all behind it are; the first mistake refuses it", async () => {
-    const f = fixture();
+    const f = await fixture();
     const line = "POST /v1/batch";
     const large = async (body: string): Promise<Record<string, unknown>> =>
       problemOf(await f.send(line, body, JSON_TYPE), 413, "value-too-large");
@@ -91,11 +91,11 @@ describe("long bodies", () => {
       "bad-request",
     );
     expect(problem["operation"]).toBe(1);
-    expect(f.kv.writeCount).toBe(0);
+    expect(f.spy.writeCount).toBe(0);
   });
 
   test("a line of an import with more values than a record can have fails alone", async () => {
-    const f = fixture();
+    const f = await fixture();
     const meta = Array.from({ length: 70_000 }, (_, i) => `"${i}":""`).join();
     const lines = [
       `{"key":"a","value":"","meta":{${meta}}}`,
@@ -113,7 +113,7 @@ describe("long bodies", () => {
   });
 
   test("no route that takes JSON reads a million entries of it", async () => {
-    const f = fixture();
+    const f = await fixture();
     const routes = ROUTES.filter((route) => route.body?.schema !== undefined);
     expect(routes.length).toBeGreaterThan(8);
     for (const { method, path } of routes) {
@@ -126,7 +126,7 @@ describe("long bodies", () => {
   });
 
   test("either alphabet of base64 is taken", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const valueB64 of ["-_-_", "+/+/", "-_8", "+/8="]) {
       const body = JSON.stringify({ ops: [{ op: "put", bucket: "demo", key: "k", valueB64 }] });
       await jsonOf(await f.send("POST /v1/batch", body, JSON_TYPE));

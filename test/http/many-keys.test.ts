@@ -1,12 +1,14 @@
 import { describe, expect, test } from "bun:test";
+import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";
+import { PUT } from "../harness/parts/one-node.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "./fixture.ts";
 
 const JSON_TYPE = { "Content-Type": "application/json" };
 const NDJSON = { Accept: "application/x-ndjson" };
 
 async function withKeys(...keys: string[]): Promise<Fixture> {
-  const f = fixture();
+  const f = await fixture();
   for (const key of keys) await f.send(`PUT /v1/kv/demo/${key}`, `value of ${key}`);
   return f;
 }
@@ -65,7 +67,7 @@ describe("listing", () => {
 
   test("values=1 adds the value, siblings as in the envelope", async () => {
     const f = await withKeys("a");
-    await f.kv.setBucket("demo", "put", { blindPut: "sibling" });
+    await f.kv.buckets.set("demo", "put", { blindPut: "sibling" });
     await f.send("PUT /v1/kv64/demo/_wA", new Uint8Array([255]), { "Content-Type": "image/png" });
     await f.send("PUT /v1/kv/demo/a", "two");
     const { keys } = await jsonOf(await f.send("GET /v1/kv/demo?values=1"));
@@ -76,7 +78,7 @@ describe("listing", () => {
   });
 
   test("as lines it goes through all pages and ends with how it ended", async () => {
-    const f = fixture();
+    const f = await fixture();
     const count = 2500;
     for (let i = 0; i < count; i++)
       await f.send(`PUT /v1/kv/demo/k${String(i).padStart(5, "0")}`, "v");
@@ -92,19 +94,19 @@ describe("listing", () => {
 
   test("a page that cannot be read is an error, in the middle of a stream too", async () => {
     const f = await withKeys("a", "b");
-    f.kv.failure = new HutchError("unavailable", "Cannot list: a partition has no owner");
+    f.spy.failure = new HutchError("unavailable", "Cannot list: a partition has no owner");
     await problemOf(await f.send("GET /v1/kv/demo"), 503, "unavailable");
     await problemOf(await f.send("GET /v1/kv/demo", null, NDJSON), 503, "unavailable");
-    f.kv.failure = undefined;
+    f.spy.failure = undefined;
     for (let i = 0; i < 2000; i++) await f.send(`PUT /v1/kv/demo/long-${i}`, "v");
     const stream = await f.send("GET /v1/kv/demo", null, NDJSON);
     expect(stream.status).toBe(200);
-    f.kv.failure = new HutchError("unavailable", "Cannot list");
+    f.spy.failure = new HutchError("unavailable", "Cannot list");
     await expect(stream.text()).rejects.toThrow();
   });
 
   test("impossible parameters are refused", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const query of [
       "limit=0",
       "limit=10001",
@@ -123,7 +125,7 @@ describe("listing", () => {
 });
 
 test("a value has all that belongs to it, whichever way it is read", async () => {
-  const f = fixture();
+  const f = await fixture();
   const headers = {
     "Content-Type": "application/x-thing",
     "Content-Encoding": "gzip",
@@ -154,7 +156,7 @@ test("a value has all that belongs to it, whichever way it is read", async () =>
 
 describe("batch", () => {
   test("reads beyond what a batch may answer with fail alone, and what is written is written", async () => {
-    const f = fixture({ limits: { batchAnswerBytesMax: 10 } });
+    const f = await fixture({ limits: { batchAnswerBytesMax: 10 } });
     for (const key of ["a", "b"]) await f.send(`PUT /v1/kv/demo/${key}`, "12345");
     const read = (key: string) => ({ op: "get", bucket: "demo", key });
     const written = { op: "put", bucket: "demo", key: "c", value: "x" };
@@ -196,15 +198,15 @@ describe("batch", () => {
     expect(results[6]).toMatchObject({ valueB64: "_w" });
     const garbled = { op: "put", bucket: "demo", key: "old", value: "x", context: "garbage" };
     const body = JSON.stringify({ ops: [...ops, garbled] });
-    const writeCount = f.kv.writeCount;
+    const writeCount = f.spy.writeCount;
     await problemOf(await f.send("POST /v1/batch", body, JSON_TYPE), 400, "bad-context");
-    expect(f.kv.writeCount).toBe(writeCount);
+    expect(f.spy.writeCount).toBe(writeCount);
   });
 
   test("operations on one key keep their order, others run side by side and never too many", async () => {
-    const f = fixture();
+    const f = await fixture();
     let open = (): void => undefined;
-    f.kv.writeGate = new Promise((resolve) => (open = resolve));
+    f.spy.writeGate = new Promise((resolve) => (open = resolve));
     const ops = Array.from({ length: 300 }, (_, i) => ({
       op: "put",
       bucket: "demo",
@@ -213,19 +215,19 @@ describe("batch", () => {
     }));
     const answer = f.send("POST /v1/batch", JSON.stringify({ ops }), JSON_TYPE);
     await new Promise((resolve) => setTimeout(resolve, 5));
-    expect(f.kv.writesInFlightMax).toBe(64);
+    expect(f.spy.writesInFlightMax).toBe(64);
     open();
     const { results } = await jsonOf(await answer);
     expect(results.every(({ status }: any) => status === 204)).toBe(true);
-    expect(f.kv.writesInFlightMax).toBe(64);
+    expect(f.spy.writesInFlightMax).toBe(64);
     for (let i = 0; i < 100; i++) {
       expect(await (await f.send(`GET /v1/kv/demo/k${i}`)).text()).toBe(String(200 + i));
     }
   });
 
   test("a value above the bucket's limit fails alone", async () => {
-    const f = fixture();
-    await f.kv.setBucket("small", "put", { valueBytesMax: 2 });
+    const f = await fixture();
+    await f.kv.buckets.set("small", "put", { valueBytesMax: 2 });
     const ops = [
       { op: "put", bucket: "small", key: "a", value: "123" },
       { op: "put", bucket: "small", key: "b", value: "12" },
@@ -237,21 +239,21 @@ describe("batch", () => {
   });
 
   test("takes a time as people write it, and null for what is not given", async () => {
-    const f = fixture();
+    const f = await fixture();
     const put = { op: "put", bucket: "demo", key: "a", value: "1" };
     const send = async (op: object) =>
       f.send("POST /v1/batch", JSON.stringify({ ops: [{ ...put, ...op }] }), JSON_TYPE);
     for (const ttl of [3600, "3600", "60 min"]) {
       await jsonOf(await send({ ttl, context: null, keyB64: null }));
-      expect(f.kv.lastWrite).toMatchObject({ expiry: { kind: "after", ttlMs: 3_600_000 } });
+      expect(f.spy.lastWrite).toMatchObject({ expiry: { kind: "after", ttlMs: 3_600_000 } });
     }
     await problemOf(await send({ ttl: 0 }), 400, "bad-ttl");
     await problemOf(await send({ value: null }), 400, "bad-request");
   });
 
   test("a value that is too large is refused with what raises the limit, at every door", async () => {
-    const f = fixture();
-    await f.kv.setBucket("small", "put", { valueBytesMax: 2 });
+    const f = await fixture();
+    await f.kv.buckets.set("small", "put", { valueBytesMax: 2 });
     const op = { op: "put", bucket: "small", key: "a", value: "123" };
     const refusals = [
       await problemOf(await f.send("PUT /v1/kv/small/a", "123"), 413, "value-too-large"),
@@ -264,15 +266,15 @@ describe("batch", () => {
   });
 
   test("beyond 16 MiB, the refusal names a PUT instead of a limit that is high enough", async () => {
-    const f = fixture();
-    await f.kv.setBucket("media", "put", { valueBytesMax: 2 ** 30 });
+    const f = await fixture();
+    await f.kv.buckets.set("media", "put", { valueBytesMax: 2 ** 30 });
     const response = await f.send("POST /v1/kv/media", "x".repeat(2 ** 24 + 1));
     const { detail } = await problemOf(response, 413, "value-too-large");
     expect(detail).toContain("with a PUT of its own");
   });
 
   test("a value that is no text is stored as it stands, digit for digit, as by an import", async () => {
-    const f = fixture();
+    const f = await fixture();
     const values = [
       "5",
       "true",
@@ -301,7 +303,7 @@ describe("batch", () => {
   });
 
   test("half a character is refused, never replaced, at every door", async () => {
-    const f = fixture();
+    const f = await fixture();
     const good = { key: "a", value: "1" };
     for (const half of [{ key: "\ud800" }, { value: "x\udc00" }]) {
       const record = { ...good, ...half };
@@ -321,14 +323,14 @@ describe("batch", () => {
         { line: 2, code: "bad-request" },
       ]);
     }
-    expect(f.kv.writeCount).toBe(0);
+    expect(f.spy.writeCount).toBe(0);
   });
 
   test("an import starts a further write only when the replicas have taken an earlier one", async () => {
-    const f = fixture({ limits: { concurrentWritesMax: 4 } });
-    const write = f.kv.write.bind(f.kv);
+    const f = await fixture({ limits: { concurrentWritesMax: 4 } });
+    const write = f.kv.keys.write.bind(f.kv.keys);
     let [inFlight, inFlightMax] = [0, 0];
-    f.kv.write = async (...args) => {
+    f.kv.keys.write = async (...args) => {
       inFlightMax = Math.max(inFlightMax, ++inFlight);
       await new Promise(setImmediate);
       inFlight--;
@@ -340,10 +342,10 @@ describe("batch", () => {
   });
 
   test("an import waits ten seconds for a write, and retries it unless it is a patch", async () => {
-    const f = fixture();
-    const write = f.kv.write.bind(f.kv);
+    const f = await fixture();
+    const write = f.kv.keys.write.bind(f.kv.keys);
     let timeoutCount = 0;
-    f.kv.write = (...args) =>
+    f.kv.keys.write = (...args) =>
       timeoutCount-- > 0
         ? Promise.reject(new HutchError("write-indeterminate", "too slow"))
         : write(...args);
@@ -352,13 +354,13 @@ describe("batch", () => {
       return jsonOf(await f.send("POST /v1/import/demo", JSON.stringify({ key: "a", ...record })));
     };
     expect(await reportAfter(2, { value: "1" })).toMatchObject({ imported: 1, failed: 0 });
-    expect(f.kv.lastWrite?.timeoutMs).toBe(10_000);
+    expect(f.spy.lastWrite?.timeoutMs).toBe(10_000);
     expect(await reportAfter(3, { value: "1" })).toMatchObject({ failed: 1 });
     expect(await reportAfter(1, { patch: { increment: 1 } })).toMatchObject({ failed: 1 });
   });
 
   test("a key that is too long is refused with what raises the limit, at every door", async () => {
-    const f = fixture({ limits: { redisKeyBytesMax: 256 } });
+    const f = await fixture({ limits: { redisKeyBytesMax: 256 } });
     const key = "k".repeat(300);
     const ops = [{ op: "put", bucket: "demo", key, value: "" }];
     const batch = await f.send("POST /v1/batch", JSON.stringify({ ops }), JSON_TYPE);
@@ -372,7 +374,7 @@ describe("batch", () => {
   });
 
   test("what is no list of operations is refused for what is wrong with it", async () => {
-    const f = fixture();
+    const f = await fixture();
     for (const [body, code, why] of [
       ['{"ops":[],}', "bad-json", '} stands where " should be'],
       ['{"ops":[],"more":1}', "unknown-field", 'unknown field "more"'],
@@ -388,10 +390,10 @@ describe("batch", () => {
   });
 
   test("the options of the request hold for every operation", async () => {
-    const f = fixture();
+    const f = await fixture();
     const body = JSON.stringify({ ops: [{ op: "put", bucket: "demo", key: "a", value: "1" }] });
     await f.send("POST /v1/batch?timeout=250ms", body, { ...JSON_TYPE, "X-Consistency": "ALL" });
-    expect(f.kv.lastWrite).toMatchObject({ timeoutMs: 250, consistency: { level: "ALL" } });
+    expect(f.spy.lastWrite).toMatchObject({ timeoutMs: 250, consistency: { level: "ALL" } });
     const banana = { ...JSON_TYPE, "X-Consistency": "banana" };
     await problemOf(await f.send("POST /v1/batch", body, banana), 400, "bad-consistency");
   });
@@ -404,18 +406,18 @@ describe("export and import", () => {
     await f.send("DELETE /v1/kv/demo/b");
     const dump = await (await f.send("GET /v1/export/demo")).text();
     expect(dump.split("\n")).toHaveLength(4);
-    const before = f.kv.writeCount;
+    const before = f.spy.writeCount;
     expect(await jsonOf(await f.send("POST /v1/import/demo", dump))).toEqual({
       imported: 3,
       failed: 0,
       errors: [],
     });
-    expect(f.kv.writeCount).toBe(before);
+    expect(f.spy.writeCount).toBe(before);
     for (let i = 0; i < 2; i++)
       expect((await jsonOf(await f.send("POST /v1/import/other?mode=merge", dump))).imported).toBe(
         3,
       );
-    expect(f.kv.writeCount).toBe(before + 3);
+    expect(f.spy.writeCount).toBe(before + 3);
     expect(await (await f.send("GET /v1/kv/other/a")).text()).toBe("value of a");
     expect((await f.send("GET /v1/kv/other/b")).headers.get("x-tombstone")).toBe("true");
     expect(await (await f.send("GET /v1/kv64/other/_wA")).bytes()).toEqual(
@@ -430,7 +432,7 @@ describe("export and import", () => {
   });
 
   test("mode=write takes plain values; blank lines, CRLF and a missing last newline are fine", async () => {
-    const f = fixture();
+    const f = await fixture();
     const body = [
       '{"key":"a","value":"1","contentType":"text/plain","meta":{"Owner":"ann"},"ttl":60}\r',
       "",
@@ -447,7 +449,7 @@ describe("export and import", () => {
     expect(await (await f.send("GET /v1/kv64/demo/_w")).bytes()).toEqual(new Uint8Array([0, 1]));
   });
 
-  test("takes each record by its own shape, and only one of them where a mode is named", async () => {
+  test("takes each record by its own shape; mode=merge takes only exported ones, and mode=write writes those too", async () => {
     const f = await withKeys("a");
     const exported = (await (await f.send("GET /v1/export/demo")).text()).trim();
     const mixed = `{"key":"b","value":{"n":1.10}}\n${exported}\n`;
@@ -457,7 +459,7 @@ describe("export and import", () => {
       await imported(""),
       await imported("?mode=merge"),
       await imported("?mode=write"),
-    ]).toEqual([2, 1, 1]);
+    ]).toEqual([2, 1, 2]);
     expect(await (await f.send("GET /v1/kv/other/a")).text()).toBe("value of a");
     const b = await f.send("GET /v1/kv/other/b");
     expect([b.headers.get("content-type"), await b.text()]).toEqual([
@@ -467,7 +469,7 @@ describe("export and import", () => {
   });
 
   test("takes tables, by their type or their first line, with all that belongs to a value", async () => {
-    const f = fixture();
+    const f = await fixture();
     const table =
       'Key,Value,Content Encoding,meta,expiresAt\na,1,gzip,"{""by"":""ann""}",2027-03-04T05:06:07.000Z\n';
     const report = { imported: 1, failed: 0, errors: [] };
@@ -483,15 +485,15 @@ describe("export and import", () => {
   });
 
   test("a body that is no text changes nothing", async () => {
-    const f = fixture();
+    const f = await fixture();
     const body = Buffer.from("key,value\na,1\nb,M\xfcller\n", "latin1");
     const problem = await problemOf(await f.send("POST /v1/import/demo", body), 400, "bad-request");
     expect(problem).toMatchObject({ imported: 0, detail: expect.stringContaining("?encoding=") });
-    expect(f.kv.writeCount).toBe(0);
+    expect(f.spy.writeCount).toBe(0);
   });
 
   test("bad lines are reported by number and do not stop the good ones", async () => {
-    const f = fixture({ limits: { importLineBytesMax: 200 } });
+    const f = await fixture({ limits: { importLineBytesMax: 200 } });
     const lines = [
       '{"key":"a","value":"1"}',
       "nonsense",
@@ -521,20 +523,20 @@ describe("export and import", () => {
   });
 
   test("errors beyond the bound are counted and not listed", async () => {
-    const f = fixture({ limits: { importErrorsMax: 3 } });
+    const f = await fixture({ limits: { importErrorsMax: 3 } });
     const report = await jsonOf(await f.send("POST /v1/import/demo", "{x}\n".repeat(10)));
     expect(report.failed).toBe(10);
     expect(report.errors).toHaveLength(3);
   });
 
   test("a write that fails is a failed line; one that nobody expected says nothing of itself", async () => {
-    const f = fixture();
-    f.kv.failure = new HutchError("disk-full", "Cannot write: the disk is full");
+    const f = await fixture();
+    f.spy.failure = new HutchError("disk-full", "Cannot write: the disk is full");
     const full = await jsonOf(
       await f.send("POST /v1/import/demo?mode=write", '{"key":"a","value":"1"}'),
     );
     expect(full.errors).toMatchObject([{ line: 1, code: "disk-full" }]);
-    f.kv.failure = new TypeError("secret");
+    f.spy.failure = new TypeError("secret");
     const broken = await jsonOf(
       await f.send("POST /v1/import/demo?mode=write", '{"key":"a","value":"1"}'),
     );
@@ -543,8 +545,14 @@ describe("export and import", () => {
   });
 
   test("138,000 lines stream: writes go side by side, at most 64, and reading waits for them", async () => {
-    const f = fixture();
+    const f = await fixture();
     const lineCount = 138_000;
+    // Storing every line would take seconds, so only those of one key reach the replica.
+    const { writes } = f.kv.keys;
+    const store = writes.write.bind(writes);
+    const done = await f.kv.keys.write("demo", utf8("first"), PUT);
+    writes.write = (bucket, key, request, waiter) =>
+      utf8Text(key) === "k7" ? store(bucket, key, request, waiter) : waiter.resolve(done);
     const encoder = new TextEncoder();
     let sent = 0;
     const body = new ReadableStream<Uint8Array>({
@@ -558,21 +566,21 @@ describe("export and import", () => {
       },
     });
     let open = (): void => undefined;
-    f.kv.writeGate = new Promise((resolve) => (open = resolve));
+    f.spy.writeGate = new Promise((resolve) => (open = resolve));
     const answer = f.send("POST /v1/import/demo?mode=write", body);
     await new Promise((resolve) => setTimeout(resolve, 30));
-    expect(f.kv.writesInFlight).toBe(64);
+    expect(f.spy.writesInFlight).toBe(64);
     // What the stream has made is what its buffers hold, not the whole input.
     expect(sent).toBeLessThan(10_000);
     open();
     const report = await jsonOf(await answer);
     expect(report).toEqual({ imported: lineCount, failed: 0, errors: [] });
-    expect(f.kv.writesInFlightMax).toBe(64);
+    expect(f.spy.writesInFlightMax).toBe(64);
     expect(await (await f.send("GET /v1/kv/demo/k7")).text()).toBe("120007");
   });
 
   test("an unknown mode is refused before a line is read", async () => {
-    const f = fixture();
+    const f = await fixture();
     await problemOf(await f.send("POST /v1/import/demo?mode=guess", "x"), 400, "bad-request");
   });
 });

@@ -15,7 +15,7 @@ const KNOWING = ROUTES.map(({ method, path, query, parameters, headers }) => ({
 
 describe("a parameter that is nearly known", () => {
   test("each with one letter less, one too many, or in capitals is 400 and named", async () => {
-    const f = fixture();
+    const f = await fixture();
     expect(KNOWING.length).toBeGreaterThan(10);
     for (const { line, names } of KNOWING)
       for (const name of names) {
@@ -32,7 +32,7 @@ describe("a parameter that is nearly known", () => {
           expect(detail).toStartWith(`Cannot use the parameter "${typed}": want "`);
         }
       }
-    expect(f.kv.writeCount).toBe(0);
+    expect(f.spy.writeCount).toBe(0);
   });
 
   test.each([
@@ -52,18 +52,18 @@ describe("a parameter that is nearly known", () => {
     ["POST /v1/batch?tll=60", "ttl"],
     ["POST /v1/batch?consistancy=ALL", "consistency"],
   ])("%s: %s", async (line, meant) => {
-    const f = fixture();
+    const f = await fixture();
     const { detail } = await problemOf(
       await f.send(line, line.startsWith("GET") ? null : "{}"),
       400,
       "bad-request",
     );
     expect(detail).toEndWith(`want "${meant}"`);
-    expect(f.kv.writeCount).toBe(0);
+    expect(f.spy.writeCount).toBe(0);
   });
 
   test("others pass: programs add some of their own", async () => {
-    const f = fixture();
+    const f = await fixture();
     const own = [
       "_",
       "v",

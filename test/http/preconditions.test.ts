@@ -1,5 +1,6 @@
 /** What standard headers want of the stored version (RFC 9110, section 13), and of a body that is only a part (section 14.5). */
 import { describe, expect, test } from "bun:test";
+import { WAKING_MS } from "../../src/cluster/local/replica/claims.ts";
 import { ROUTES } from "../../src/http/routes.ts";
 import { parseHttpDate } from "../../src/base/text/dates.ts";
 import { type Fixture, fixture, problemOf } from "./fixture.ts";
@@ -16,13 +17,15 @@ interface Stored {
 }
 
 async function stored(): Promise<Stored> {
-  const f = fixture();
+  const f = await fixture();
   f.clock.advance(345);
   await f.send("PUT /v1/kv/demo/a", "old");
   const { headers } = await f.send("GET /v1/kv/demo/a");
   const modifiedMs = Date.parse(headers.get("last-modified")!);
   const at = (ms: number): string => new Date(modifiedMs + ms).toUTCString();
-  f.clock.advance(DAY_MS);
+  f.clock.leap(DAY_MS);
+  // A node refuses idempotent writes for a moment after such a pause.
+  f.clock.advance(WAKING_MS);
   return {
     f,
     etag: headers.get("etag")!,
@@ -41,7 +44,7 @@ describe("preconditions", () => {
         expect(refused.headers.get("etag")).not.toBeNull();
         await problemOf(refused, 412, "precondition-failed");
       }
-      expect(f.kv.writeCount).toBe(1);
+      expect(f.spy.writeCount).toBe(1);
       for (const date of [dates.same, dates.after, "yesterday"]) {
         const headers = { "If-Unmodified-Since": date };
         expect((await f.send(`GET ${path}`, null, headers)).status).toBe(200);
@@ -79,12 +82,12 @@ describe("preconditions", () => {
         "bad-request",
       );
       expect(problem["detail"]).toContain("Content-Range");
-      expect(f.kv.writeCount).toBe(1);
+      expect(f.spy.writeCount).toBe(1);
     });
   }
 
   test("no route that changes something passes over what it cannot obey", async () => {
-    const f = fixture();
+    const f = await fixture();
     const changing = ROUTES.filter(
       ({ method, path }) => method !== "GET" && !path.includes("{key}"),
     );
@@ -98,7 +101,7 @@ describe("preconditions", () => {
         const line = `${method} ${path.replaceAll(/\{\w+\}/g, "demo")}`;
         await problemOf(await f.send(line, null, headers), 400, "bad-request");
       }
-    expect(f.kv.writeCount).toBe(0);
+    expect(f.spy.writeCount).toBe(0);
   });
 
   test("an entity tag wins over a date, and both tags are judged, in this order", async () => {
@@ -123,13 +126,13 @@ describe("preconditions", () => {
     expect(await statusOf("PUT", { "If-Match": "*", "If-None-Match": etag })).toBe(412);
     expect(await statusOf("PUT", { "If-Match": "*", "If-None-Match": "*" })).toBe(412);
     expect(await statusOf("PUT", { "If-Match": other, "If-None-Match": other })).toBe(412);
-    expect(f.kv.writeCount).toBe(1);
+    expect(f.spy.writeCount).toBe(1);
     expect(await statusOf("PUT", { "If-Match": "*", "If-None-Match": other })).toBe(204);
-    expect(f.kv.writeCount).toBe(2);
+    expect(f.spy.writeCount).toBe(2);
   });
 
   test("of a key that is not there a read wants nothing, a write only what tags say", async () => {
-    const f = fixture();
+    const f = await fixture();
     const old = new Date(0).toUTCString();
     for (const headers of [
       { "If-Match": "*" },
@@ -166,15 +169,15 @@ describe("preconditions", () => {
     const headers = { "If-Unmodified-Since": dates.same, "Idempotency-Key": "one" };
     for (let attempt = 0; attempt < 2; attempt++)
       expect((await f.send("PUT /v1/kv/demo/a", "new", headers)).status).toBe(204);
-    expect(f.kv.writeCount).toBe(2);
+    expect(f.spy.writeCount).toBe(2);
   });
 
   test("what has come between the look and the write is not overwritten", async () => {
     const { f, dates } = await stored();
-    const { read } = f.kv;
-    f.kv.read = (bucket, key, request) => {
-      const result = read.call(f.kv, bucket, key, request);
-      f.kv.read = read;
+    const { read } = f.kv.keys;
+    f.kv.keys.read = (bucket, key, request) => {
+      const result = read.call(f.kv.keys, bucket, key, request);
+      f.kv.keys.read = read;
       void f.send("PUT /v1/kv/demo/a", "between");
       return result;
     };
@@ -185,9 +188,9 @@ describe("preconditions", () => {
 
   test("a date without effect on siblings: one of them may be new here and old by its date", async () => {
     const { f, dates } = await stored();
-    await f.kv.setBucket("demo", "put", { blindPut: "sibling" });
+    await f.kv.buckets.set("demo", "put", { blindPut: "sibling" });
     await f.send("PUT /v1/kv/demo/a", "two");
-    const later = { "If-Modified-Since": new Date(f.clock.nowMs + DAY_MS).toUTCString() };
+    const later = { "If-Modified-Since": new Date(f.clock.wallMs() + DAY_MS).toUTCString() };
     expect((await f.send("GET /v1/kv/demo/a", null, later)).status).toBe(300);
     await problemOf(
       await f.send("PUT /v1/kv/demo/a", "x", { "If-Unmodified-Since": dates.after }),

@@ -2,12 +2,12 @@ import { estimateShallowMemoryUsageOf } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { RateHistory } from "../../src/http/observe/rate-history.ts";
 import { HttpCounters } from "../../src/http/request/http-counters.ts";
-import { ManualClock } from "../support/fakes/fake-kv.ts";
+import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { fakeMeter } from "../support/fakes/fake-meter.ts";
 import { strictJobs } from "../harness/parts/open-store.ts";
 
 function started(downCount: number) {
-  const [counters, clock] = [new HttpCounters(), new ManualClock()];
+  const [counters, clock] = [new HttpCounters(), new TurnClock()];
   const history = new RateHistory(
     counters,
     clock,
@@ -60,7 +60,7 @@ test("RateHistory keeps 15 minutes in less than 2 MiB, also among 1,000 members"
 });
 
 test("RateHistory records the memory, and the longest pause of each kind in each second", () => {
-  const clock = new ManualClock();
+  const clock = new TurnClock();
   const meter = fakeMeter(() => 1000);
   const { young, full } = meter.gcPauses;
   full.record(500);

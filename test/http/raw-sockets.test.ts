@@ -5,16 +5,20 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect } from "node:net";
 import { Metrics } from "../../src/base/telemetry/metrics.ts";
+import { utf8 } from "../../src/base/bytes.ts";
 import { BunClock } from "../../src/bun/clock/clock.ts";
 import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-server.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { FakeAdmin, FakeKv } from "../support/fakes/fake-kv.ts";
+import { PUT as EMPTY_PUT } from "../harness/parts/one-node.ts";
+import { FakeAdmin } from "../support/fakes/fake-admin.ts";
+import { KvSpy } from "../support/kv-spy.ts";
 import { metricsText } from "../../src/base/telemetry/exposition.ts";
 
 const clock = new BunClock();
-const kv = new FakeKv(clock);
+const spy = await KvSpy.start();
+const { kv } = spy;
 const metrics = new Metrics();
 const logged: string[] = [];
 let server: HttpServer;
@@ -63,12 +67,12 @@ async function refused(
   request: string | readonly string[],
   statuses: readonly number[],
 ): Promise<Reply> {
-  const before = kv.writeCount;
+  const before = spy.writeCount;
   const reply = await raw(request, 1000);
   expect(statuses).toContain(statusOf(reply));
   expect(reply.closed).toBe(true);
   expect(answersIn(reply).length).toBeLessThanOrEqual(1);
-  expect(kv.writeCount).toBe(before);
+  expect(spy.writeCount).toBe(before);
   return reply;
 }
 
@@ -129,7 +133,7 @@ describe("malformed requests", () => {
   });
 
   test("a client that leaves in the middle of its body writes nothing and is counted", async () => {
-    const before = kv.writeCount;
+    const before = spy.writeCount;
     const aborted = (): number =>
       Number(/hutch_http_client_aborted_total (\d+)/.exec(metricsText(metrics))?.[1] ?? -1);
     const countBefore = aborted();
@@ -143,17 +147,17 @@ describe("malformed requests", () => {
     for (let i = 0; i < 100 && aborted() === countBefore; i++) await clock.sleep(10);
     expect(aborted()).toBe(countBefore + 1);
     expect(logged).not.toContain("request_failed");
-    expect(kv.writeCount).toBe(before);
+    expect(spy.writeCount).toBe(before);
   });
 
   test("a client that leaves after its body has written", async () => {
-    const before = kv.writeCount;
+    const before = spy.writeCount;
     const socket = connect(server.port, "127.0.0.1", () => {
       socket.write(`PUT /v1/kv/demo/left HTTP/1.1\r\n${HOST}Content-Length: 1\r\n\r\nx`);
       setTimeout(() => socket.destroy(), 20);
     });
-    for (let i = 0; i < 100 && kv.writeCount === before; i++) await clock.sleep(10);
-    expect(kv.writeCount).toBe(before + 1);
+    for (let i = 0; i < 100 && spy.writeCount === before; i++) await clock.sleep(10);
+    expect(spy.writeCount).toBe(before + 1);
   });
 
   test("bare LF line ends are never handled", async () => {
@@ -295,17 +299,17 @@ describe("malformed requests", () => {
   });
 
   test("what is left of a body over the limit is no request either, however long it is", async () => {
-    const before = kv.writeCount;
+    const before = spy.writeCount;
     const piece = `${"a".repeat(1024 * 1024)}${SMUGGLED}`;
     const chunk = `${piece.length.toString(16)}\r\n${piece}\r\n`;
     const health = `GET /healthz HTTP/1.1\r\n${HOST}\r\n`;
     const reply = await raw(`${TOO_MANY_CHUNKS}${chunk.repeat(80)}0\r\n\r\n${health}`, 3000);
     expect(answersIn(reply)).toEqual([413, 200]);
-    expect(kv.writeCount).toBe(before);
+    expect(spy.writeCount).toBe(before);
   });
 
   test("what is left of a body after an error is no request", async () => {
-    const before = kv.writeCount;
+    const before = spy.writeCount;
     const bad = `PUT /v1/kv/demo/%zz HTTP/1.1\r\n${HOST}`;
     const health = `GET /healthz HTTP/1.1\r\n${HOST}\r\n`;
     const known = `${bad}Content-Length: ${SMUGGLED.length}\r\n\r\n${SMUGGLED}`;
@@ -314,7 +318,7 @@ describe("malformed requests", () => {
     const chunked = `${bad}Transfer-Encoding: chunked\r\n\r\n${size}\r\n${SMUGGLED}\r\n0\r\n\r\n`;
     const reply = await raw(chunked + health);
     expect([answersIn(reply)[0], reply.closed]).toEqual([400, true]);
-    expect(kv.writeCount).toBe(before);
+    expect(spy.writeCount).toBe(before);
   });
 });
 
@@ -353,32 +357,14 @@ describe("raw keys and values", () => {
   });
 
   test("an export that fails in the middle ends the connection without the last chunk", async () => {
-    for (let i = 0; i < 3000; i++) {
-      await kv.importMerge("broken", {
-        key: new TextEncoder().encode(`key-${i}`),
-        record: {
-          counter: 1,
-          siblings: [
-            {
-              counter: 1,
-              dot: "f.1",
-              hlc: 1,
-              isDeleted: false,
-              value: "",
-              contentType: "",
-              contentEncoding: "",
-              meta: [],
-              expiresAtMs: 0,
-            },
-          ],
-        },
-      });
-    }
+    await Promise.all(
+      Array.from({ length: 3000 }, (_, i) => kv.keys.write("broken", utf8(`key-${i}`), EMPTY_PUT)),
+    );
     const request = `GET /v1/export/broken HTTP/1.1\r\n${HOST}`;
     const whole = await raw(`${request}Connection: close\r\n\r\n`, 5000);
     expect(whole.text).toEndWith("0\r\n\r\n");
-    const real = kv.export.bind(kv);
-    kv.export = async function* (bucket, after) {
+    const real = kv.listings.export.bind(kv.listings);
+    kv.listings.export = async function* (bucket, after) {
       let count = 0;
       for await (const exported of real(bucket, after)) {
         if (++count === 2500) throw new Error("disk");
@@ -386,7 +372,7 @@ describe("raw keys and values", () => {
       }
     };
     const reply = await raw(`${request}\r\n`, 5000);
-    kv.export = real;
+    kv.listings.export = real;
     expect(reply.closed).toBe(true);
     expect(reply.text).not.toEndWith("0\r\n\r\n");
   });

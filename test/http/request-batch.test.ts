@@ -5,7 +5,7 @@ import { BATCH_TYPE, decodeGroup, encodeGroup } from "../../src/base/encoding/ba
 import { utf8 } from "../../src/base/bytes.ts";
 import { Access } from "../../src/http/gate/access.ts";
 import { TokenTable } from "../../src/http/tokens/token-table.ts";
-import { ManualClock } from "../support/fakes/fake-kv.ts";
+import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { type Fixture, fixture, problemOf } from "./fixture.ts";
 
 const sha256 = (text: string) => createHash("sha256").update(text).digest();
@@ -27,8 +27,8 @@ async function statusesOf(response: Promise<Response>): Promise<number[]> {
   return heads.toSorted((a, b) => a.index - b.index).map(({ status }) => status);
 }
 
-function guarded(token: object) {
-  const clock = new ManualClock();
+async function guarded(token: object) {
+  const clock = new TurnClock();
   const entry = { id: "a", sha256: sha256("secret").toString("hex"), ...token };
   return fixture({ clock, access: new Access(new TokenTable([entry]), sha256, clock) });
 }
@@ -44,11 +44,11 @@ test("an item that fails stops only those that wait for it", async () => {
     "GET /v1/kv/b/absent",
     "GET /v1/kv/B!/k",
   ];
-  expect(await statusesOf(post(fixture(), items))).toEqual([204, 400, 0, 0, 404, 400]);
+  expect(await statusesOf(post(await fixture(), items))).toEqual([204, 400, 0, 0, 404, 400]);
 });
 
 test("an item that is not about one key, or sets a header of the connection, is not run", async () => {
-  const made = fixture();
+  const made = await fixture();
   const items = [
     ...["GET /v1/cluster", "GET /v1/kv/b", "POST /v1/batch", "GET /v1/kv/b/k?explain=1"],
     ...["GET /v1/kv/b/../../cluster", "GET /v1/kv/b/%2e%2e/%2E%2e/cluster", "GET @other/v1/kv/b/k"],
@@ -59,11 +59,11 @@ test("an item that is not about one key, or sets a header of the connection, is 
     ["GET /v1/kv/b/k", { bytes: 1 }],
   ];
   expect(await statusesOf(post(made, items))).toEqual(items.map(() => 0));
-  expect(made.kv.writeCount).toBe(0);
+  expect(made.spy.writeCount).toBe(0);
 });
 
 test("a malformed or oversized batch runs nothing", async () => {
-  const made = fixture();
+  const made = await fixture();
   const put = '{"method":"PUT","path":"/v1/kv/b/k","headers":{},"bytes":1}';
   for (const body of [
     "",
@@ -89,7 +89,7 @@ test("a malformed or oversized batch runs nothing", async () => {
     403,
     "forbidden",
   );
-  expect(made.kv.writeCount).toBe(0);
+  expect(made.spy.writeCount).toBe(0);
 });
 
 test("each item needs its role and its scope, and counts against the token's rate", async () => {
@@ -100,10 +100,10 @@ test("each item needs its role and its scope, and counts against the token's rat
     "PUT /v1/kv/b/a1",
     "POST /v1/touch/b/a1",
   ];
-  const reader = guarded({ roles: ["read"], scopes: [{ bucket: "b", prefix: "a" }] });
+  const reader = await guarded({ roles: ["read"], scopes: [{ bucket: "b", prefix: "a" }] });
   await problemOf(await post(reader, items), 401, "unauthenticated");
   expect(await statusesOf(post(reader, items, BEARER))).toEqual([404, 403, 403, 403, 403]);
-  const limited = guarded({ roles: ["read"], requestsPerSecond: 2 });
+  const limited = await guarded({ roles: ["read"], requestsPerSecond: 2 });
   expect(await statusesOf(post(limited, Array(4).fill(items[0]), BEARER))).toEqual([
     404, 404, 429, 429,
   ]);
@@ -111,9 +111,9 @@ test("each item needs its role and its scope, and counts against the token's rat
 });
 
 test("a slow item holds up the others for 5 ms", async () => {
-  const made = fixture();
+  const made = await fixture();
   const gate = Promise.withResolvers<void>();
-  made.kv.writeGate = gate.promise;
+  made.spy.writeGate = gate.promise;
   const responding = post(made, ["PUT /v1/kv/b/k", "GET /v1/kv/b/absent"]);
   await Bun.sleep(1);
   made.clock.advance(5);
@@ -126,9 +126,9 @@ test("a slow item holds up the others for 5 ms", async () => {
 });
 
 test("writes that wait for each other begin for a quarter of the batch's timeout", async () => {
-  const made = fixture();
+  const made = await fixture();
   const gate = Promise.withResolvers<void>();
-  made.kv.writeGate = gate.promise;
+  made.spy.writeGate = gate.promise;
   const items = ["PUT /v1/kv/b/k", ["PUT /v1/kv/b/k", { after: "success" }]];
   const responding = post(made, items, { "X-Timeout": "400ms" });
   await Bun.sleep(1);
@@ -139,6 +139,6 @@ test("writes that wait for each other begin for a quarter of the batch's timeout
 
 test("an item without a level of its own has that of the batch", async () => {
   const items = ["GET /v1/kv/b/k", ["GET /v1/kv/b/k", { headers: { "X-Consistency": "ONE" } }]];
-  const responding = post(fixture(), items, { "X-Consistency": "NONSENSE" });
+  const responding = post(await fixture(), items, { "X-Consistency": "NONSENSE" });
   expect(await statusesOf(responding)).toEqual([400, 404]);
 });

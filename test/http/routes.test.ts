@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { HutchError, PROBLEM_KINDS, REST_CODES } from "../../src/base/errors.ts";
 import { ROUTES } from "../../src/http/routes.ts";
+import { KvSpy } from "../support/kv-spy.ts";
 import { fixture, jsonOf, problemOf } from "./fixture.ts";
 
 const JSON_TYPE = { "Content-Type": "application/json" };
@@ -25,8 +26,8 @@ describe("the route table", () => {
     }
   });
 
-  test("every route of the app is in the table, and the other way round", () => {
-    const { app } = fixture();
+  test("every route of the app is in the table, and the other way round", async () => {
+    const { app } = await fixture();
     const routed = new Set(
       app.routes.map(({ method, path }) => `${method} ${path.replace("{.+}", "")}`),
     );
@@ -47,7 +48,7 @@ describe("the route table", () => {
   });
 
   test("every route appears in the OpenAPI document with its role, answers and problems", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     const document = await jsonOf(await send("GET /v1/openapi.json"));
     expect(document.openapi).toBe("3.1.0");
     let count = 0;
@@ -74,8 +75,9 @@ describe("the route table", () => {
   });
 
   test("every route answers something that is in its own row of the table", async () => {
+    const spy = await KvSpy.start();
     for (const route of ROUTES) {
-      const { send } = fixture();
+      const { send } = await fixture({}, spy);
       const response = await send(
         `${route.method} ${concrete(route.path)}`,
         route.method === "GET" ? null : "{}",
@@ -110,7 +112,7 @@ describe("problem kinds", () => {
 
 describe("buckets", () => {
   test("any bucket has the defaults until it is told otherwise", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     expect(await jsonOf(await send("GET /v1/buckets/demo"))).toEqual({
       n: 3,
       conflicts: "siblings",
@@ -124,12 +126,14 @@ describe("buckets", () => {
       valueBytesMax: 1048576,
       links: [],
       readOnly: false,
+      kindChosen: false,
+      size: { keys: 0, bytes: 0, ageMs: 0 },
     });
     expect(await jsonOf(await send("GET /v1/buckets"))).toEqual({ buckets: [] });
   });
 
   test("PUT replaces, PATCH changes, DELETE forgets, and what GET shows can be PUT", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     const put = await send("PUT /v1/buckets/demo", '{"n":5,"ttl":60}', JSON_TYPE);
     expect(await jsonOf(put)).toMatchObject({ n: 5, ttl: 60 });
     const patch = await send("PATCH /v1/buckets/demo", '{"conflicts":"lww"}');
@@ -137,33 +141,34 @@ describe("buckets", () => {
     const again = await send("PUT /v1/buckets/demo", '{"ttl":5}', JSON_TYPE);
     expect(await jsonOf(again)).toMatchObject({ n: 3, ttl: 5, conflicts: "siblings" });
     const shown = await (await send("GET /v1/buckets/demo")).text();
-    expect(await (await send("PUT /v1/buckets/demo", shown, JSON_TYPE)).text()).toBe(shown);
+    const { size: _, ...properties } = JSON.parse(shown);
+    expect(await jsonOf(await send("PUT /v1/buckets/demo", shown, JSON_TYPE))).toEqual(properties);
     expect((await jsonOf(await send("GET /v1/buckets"))).buckets[0].name).toBe("demo");
     expect((await send("DELETE /v1/buckets/demo")).status).toBe(204);
     expect(await jsonOf(await send("GET /v1/buckets"))).toEqual({ buckets: [] });
   });
 
   test("one that the node cannot serve is listed with the reason, beside the others", async () => {
-    const { send, kv } = fixture();
-    for (const name of ["a", "b", "c"]) await kv.setBucket(name, "put", { ttl: 5 });
-    const bucket = kv.bucket.bind(kv);
-    kv.bucket = (name) => {
+    const { send, kv } = await fixture();
+    for (const name of ["a", "b", "c"]) await kv.buckets.set(name, "put", { ttl: 5 });
+    const bucket = kv.buckets.properties.bind(kv.buckets);
+    kv.buckets.properties = (name) => {
       if (name === "b") throw new HutchError("unavailable", "Cannot serve b");
       return bucket(name);
     };
     const { buckets } = await jsonOf(await send("GET /v1/buckets"));
     expect(buckets).toMatchObject([{ name: "a", ttl: 5 }, { name: "b" }, { name: "c", ttl: 5 }]);
-    expect(buckets[1]).toEqual({ name: "b", problem: "Cannot serve b" });
+    expect(buckets[1]).toEqual({ name: "b", problem: "Cannot serve b", size: buckets[0].size });
   });
 
   test("a bucket that holds keys is not forgotten", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     await send("PUT /v1/kv/demo/a", "x");
     await problemOf(await send("DELETE /v1/buckets/demo"), 409, "bucket-not-empty");
   });
 
   test("properties and parameters are read in the spellings that flags have", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     const typed = { n: "3", blindPut: "Sibling", conflicts: "LWW", strict: "yes", ttl: "1h" };
     const body = JSON.stringify({ ...typed, siblingsMax: "9", valueBytesMax: "64 KB" });
     expect(await jsonOf(await send("PUT /v1/buckets/demo", body, JSON_TYPE))).toMatchObject({
@@ -180,7 +185,7 @@ describe("buckets", () => {
   });
 
   test("an impossible property is refused and nothing changes", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     for (const [body, status, code] of [
       ['{"n":0}', 400, "bad-property"],
       ['{"n":2.5}', 400, "bad-property"],
@@ -210,7 +215,7 @@ describe("buckets", () => {
   });
 
   test("PATCH is measured against what stays", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     await send("PUT /v1/buckets/demo", '{"n":3,"consistency":"w=3"}', JSON_TYPE);
     await problemOf(
       await send("PATCH /v1/buckets/demo", '{"n":2}', JSON_TYPE),
@@ -222,7 +227,7 @@ describe("buckets", () => {
 
 describe("cluster and administration", () => {
   test("views of the cluster have the members of the contract", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     expect(await jsonOf(await send("GET /v1/cluster"))).toMatchObject({
       name: "test",
       nodes: { up: 1 },
@@ -249,7 +254,7 @@ describe("cluster and administration", () => {
   });
 
   test("hints are told with the instant of the oldest", async () => {
-    const { send, admin } = fixture();
+    const { send, admin } = await fixture();
     admin.held = [{ node: "n3", count: 2, bytes: 50, oldestMs: 1_795_268_669_000 }];
     expect(await jsonOf(await send("GET /v1/admin/hints"))).toEqual({
       targets: [{ node: "n3", count: 2, bytes: 50, oldest: "2026-11-21T13:44:29.000Z" }],
@@ -257,7 +262,7 @@ describe("cluster and administration", () => {
   });
 
   test("long work is 202 with a job that can be looked at", async () => {
-    const { send } = fixture();
+    const { send } = await fixture();
     for (const kind of ["repair", "flush", "compact", "scrub", "drain"]) {
       const started = await send(`POST /v1/admin/${kind}`);
       expect(started.status).toBe(202);
@@ -276,7 +281,7 @@ describe("cluster and administration", () => {
   });
 
   test("healthz is up, readyz is 503 until the node can serve, verbose says why", async () => {
-    const { send, admin } = fixture();
+    const { send, admin } = await fixture();
     expect(await jsonOf(await send("GET /healthz"))).toEqual({ status: "ok" });
     expect(await jsonOf(await send("GET /readyz"))).toEqual({ status: "ready" });
     expect((await jsonOf(await send("GET /readyz?verbose"))).checks.cluster).toBe("ok");
@@ -308,7 +313,7 @@ describe("cluster and administration", () => {
       OPEN,
     ],
   ])("metrics for who accepts %s are %s", async (accept, type) => {
-    const { send } = fixture();
+    const { send } = await fixture();
     const metrics = await send(
       "GET /metrics",
       null,

@@ -5,7 +5,7 @@ import { fixture, jsonOf, problemOf } from "./fixture.ts";
 const PATH = "GET /v1/cluster/scale";
 
 test("/v1/cluster/scale asks with what the query says, and shows the advice", async () => {
-  const { send, admin } = fixture();
+  const { send, admin } = await fixture();
   const asked: ScaleQuestion[] = [];
   const { summary } = admin.scale;
   admin.scale.summary = (question) => (asked.push(question), summary(question));
@@ -34,7 +34,7 @@ test.each([
   ["min=3&min=4", /"min"/],
   ["pernode=3", /perNode/],
 ])("/v1/cluster/scale?%s is refused", async (query, detail) => {
-  const { send } = fixture();
+  const { send } = await fixture();
   const problem = await problemOf(await send(`${PATH}?${query}`), 400, "bad-request");
   expect(problem["detail"]).toMatch(detail);
 });

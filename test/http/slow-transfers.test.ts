@@ -5,7 +5,8 @@ import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-serv
 import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { FakeAdmin, FakeKv } from "../support/fakes/fake-kv.ts";
+import { FakeAdmin } from "../support/fakes/fake-admin.ts";
+import { KvSpy } from "../support/kv-spy.ts";
 import { fixture } from "./fixture.ts";
 
 /** The runtime counts in steps of four seconds. */
@@ -13,7 +14,7 @@ const IDLE_SECONDS = 4;
 const BYTES_PER_SECOND_MIN = 500_000;
 const LARGE = 12_000_000;
 const clock = new BunClock();
-const kv = new FakeKv(clock);
+const { kv } = await KvSpy.start();
 const limits = { bodyBytesPerSecondMin: BYTES_PER_SECOND_MIN, bodyGraceMs: 2000 };
 let server: HttpServer;
 
@@ -22,7 +23,7 @@ beforeAll(async () => {
   const app = createApp({ kv, admin, random, clock, logger: silentLogger, limits });
   const options = { app, hostname: "127.0.0.1", port: 0, logger: silentLogger };
   server = startHttpServer({ ...options, idleTimeout: IDLE_SECONDS });
-  await kv.setBucket("demo", "put", { valueBytesMax: 16 * 1024 * 1024 });
+  await kv.buckets.set("demo", "put", { valueBytesMax: 16 * 1024 * 1024 });
   const put = await fetch(`http://127.0.0.1:${server.port}/v1/kv/demo/large`, {
     method: "PUT",
     body: new Uint8Array(LARGE),
@@ -134,8 +135,8 @@ test("a client that takes a large value more slowly is let go, and sooner where 
     [false, 26],
     [true, 2],
   ] as const) {
-    const f = fixture({ limits, memory });
-    await f.kv.setBucket("demo", "put", { valueBytesMax: LARGE });
+    const f = await fixture({ limits, memory });
+    await f.kv.buckets.set("demo", "put", { valueBytesMax: LARGE });
     memory.isOver = false;
     await f.send("PUT /v1/kv/demo/large", new Uint8Array(LARGE));
     let allowed = Infinity;
@@ -160,7 +161,7 @@ test.each([
   [75_000, 75],
   [10_000, 35],
 ])("a long timeout only lengthens an idle timeout of %d ms", async (idleTimeoutMs, seconds) => {
-  const { app } = fixture({ limits: { idleTimeoutMs } });
+  const { app } = await fixture({ limits: { idleTimeoutMs } });
   const allowed: number[] = [];
   const beneath = { timeout: (_: Request, silence: number) => void allowed.push(silence) };
   const init = { method: "PUT", body: "v", headers: { "X-Timeout": "30s" } };

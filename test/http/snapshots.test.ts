@@ -7,7 +7,7 @@ const JSON_TYPE = { "Content-Type": "application/json" };
 const named = (name: unknown): string => JSON.stringify({ name });
 
 test("a snapshot is taken as a job, listed, and removed", async () => {
-  const { send } = fixture();
+  const { send } = await fixture();
   const taken = await send("POST /v1/admin/snapshot", named("monday"), JSON_TYPE);
   expect(taken.status).toBe(202);
   const { id, name } = await jsonOf(taken);
@@ -21,13 +21,13 @@ test("a snapshot is taken as a job, listed, and removed", async () => {
 });
 
 test("without a body its name is the time, which is a name that it may have", async () => {
-  const { send } = fixture();
+  const { send } = await fixture();
   const { name } = await jsonOf(await send("POST /v1/admin/snapshot"));
   expect(name).toMatch(/^\d{4}-\d\d-\d\dt\d\d-\d\d-\d\d\.\d{3}z$/);
 });
 
 test("what cannot be is refused with its code", async () => {
-  const { send } = fixture();
+  const { send } = await fixture();
   const post = (body: string) => send("POST /v1/admin/snapshot", body, JSON_TYPE);
   await post(named("a"));
   await problemOf(await post(named("a")), 409, "snapshot-conflict");

@@ -14,12 +14,12 @@ beforeAll(async () => {
 describe("the bare address", () => {
   test("leads a browser to the dashboard", async () => {
     const accept = "text/html,application/xhtml+xml,*/*;q=0.8";
-    const response = await fixture().send("GET /", null, { Accept: accept });
+    const response = await (await fixture()).send("GET /", null, { Accept: accept });
     expect([response.status, response.headers.get("location")]).toEqual([302, "/ui"]);
   });
 
   test("tells curl in four lines what this is and how to go on, without a token too", async () => {
-    const f = fixture();
+    const f = await fixture();
     const response = await f.send("GET /", null, { Accept: "*/*" });
     expect([response.status, response.headers.get("content-type")]).toEqual([
       200,
@@ -45,7 +45,7 @@ describe("the dashboard", () => {
   });
 
   test("the page may load from, send to and be framed by its own node only", async () => {
-    const response = await fixture().send("GET /ui");
+    const response = await (await fixture()).send("GET /ui");
     expect(response.status).toBe(200);
     expect(response.headers.get("content-type")).toBe("text/html; charset=utf-8");
     const policy = response.headers.get("content-security-policy") ?? "";
@@ -60,7 +60,7 @@ describe("the dashboard", () => {
   });
 
   test("what the page names is there, and stays in caches for ever", async () => {
-    const f = fixture();
+    const f = await fixture();
     const page = await (await f.send("GET /ui")).text();
     const names = [...page.matchAll(/(?:src|href)="(\/ui\/[^"]+)"/g)].map(([, name]) => name!);
     expect(names).toHaveLength(3);
@@ -74,7 +74,7 @@ describe("the dashboard", () => {
   });
 
   test("bytes are the same plain, as gzip and as brotli", async () => {
-    const f = fixture();
+    const f = await fixture();
     const plain = await (await f.send("GET /ui")).text();
     const as = async (accept: string): Promise<[string | null, Buffer]> => {
       const response = await f.send("GET /ui", null, { "Accept-Encoding": accept });
@@ -89,7 +89,7 @@ describe("the dashboard", () => {
   });
 
   test("a browser that has it already is told 304", async () => {
-    const f = fixture();
+    const f = await fixture();
     const etag = (await f.send("GET /ui")).headers.get("etag") ?? "";
     expect(etag).toMatch(/^"[0-9a-f]{16}"$/);
     for (const tag of [etag, `W/${etag}`, `"x", ${etag}`])
@@ -98,7 +98,7 @@ describe("the dashboard", () => {
   });
 
   test("/ui/ leads to /ui, other names lead nowhere, and nothing can be written", async () => {
-    const f = fixture();
+    const f = await fixture();
     expect((await f.send("GET /ui/")).headers.get("location")).toBe("/ui");
     await problemOf(await f.send("GET /ui/main.js"), 404, "no-such-route");
     await problemOf(await f.send("POST /ui"), 405, "method-not-allowed");

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { EventSource } from "eventsource";
 import { EventSource as EventSource3 } from "eventsource-3";
+import { EMPTY_BYTES, utf8Text } from "../../src/base/bytes.ts";
 import type { WatchRequest } from "../../src/quorum/operation.ts";
 import { WatchStreams, watchLimit } from "../../src/http/exchange/watch-streams.ts";
 import { type Fixture, fixture, problemOf } from "./fixture.ts";
@@ -15,30 +16,43 @@ async function askedBy(
   headers: Record<string, string> = {},
 ): Promise<WatchRequest> {
   let asked: WatchRequest | undefined;
-  const watch = f.kv.watch.bind(f.kv);
-  f.kv.watch = (bucket, request) => watch(bucket, (asked = request));
+  const { listings } = f.kv;
+  const { watch } = listings;
+  // The ids of the tests are not this node's.
+  listings.watch = (bucket, request) => {
+    asked = request;
+    listings.watch = watch;
+    return listings.watch(bucket, { ...request, since: "" });
+  };
   const response = await f.send(`${WATCH}${query}`, null, headers);
   expect(response.status).toBe(200);
-  await response.text();
+  await response.body!.cancel();
   return asked!;
+}
+
+/** What a watch tells until its text matches `end`. Then the client leaves. */
+async function textUpTo({ body }: Response, end: RegExp): Promise<string> {
+  let text = "";
+  for await (const piece of body!) if (end.test((text += utf8Text(piece)))) break;
+  return text;
 }
 
 describe("GET /v1/watch/{bucket}", () => {
   test("tells changes as events, and the id in a frame of its own", async () => {
-    const f = fixture();
+    const f = await fixture();
     await f.send("PUT /v1/kv/demo/a", "x");
     const response = await f.send(`${WATCH}?since=0`);
     expect(response.headers.get("content-type")).toBe("text/event-stream");
     expect(response.headers.get("x-accel-buffering")).toBe("no");
-    const [change, ready, id] = (await response.text()).split("\n\n");
+    const [change, id, ready] = (await textUpTo(response, /event: ready[^]*\n\n/)).split("\n\n");
     expect(change).toMatch(/^event: change\ndata: \{"key":"a","etag":"\\"/);
-    expect(ready).toBe("event: ready\ndata: {}");
-    expect(id).toBe("id: 1770091506789");
+    expect(id).toBe(`id: ${f.clock.wallMs()}`);
+    expect(ready).toBe(`event: ready\ndata: {}\n${id}`);
   });
 
   test("repeats the last id in each event, for readers that ignore a frame without data", async () => {
-    const f = fixture();
-    f.kv.watch = async () =>
+    const f = await fixture();
+    f.kv.listings.watch = async () =>
       (async function* events() {
         yield [{ kind: "marker", marker: "7" }, { kind: "ready" }];
       })();
@@ -49,10 +63,10 @@ describe("GET /v1/watch/{bucket}", () => {
     [3, EventSource3],
     [4, EventSource],
   ])("npm's eventsource %d resumes after a dismissal and after each event", async (_, Source) => {
-    const f = fixture();
+    const f = await fixture();
     const change = { kind: "change", key: new Uint8Array([97]) };
     const [asked, heard] = [[], []];
-    f.kv.watch = async (_bucket, { since }) =>
+    f.kv.listings.watch = async (_bucket, { since }) =>
       (async function* events() {
         const count = asked.push(since);
         yield [{ kind: "marker", marker: `${count}` }, count === 1 ? { kind: "ready" } : change];
@@ -69,15 +83,18 @@ describe("GET /v1/watch/{bucket}", () => {
       source.addEventListener(type, () => heard.push(type));
     await new Promise((resolve) => (source.onerror = () => asked.length === 3 && resolve()));
     source.close();
-    expect(asked).toEqual([f.kv.markerOfNow, "1", "2"]);
+    expect(asked).toEqual([f.kv.listings.markerOfNow, "1", "2"]);
     expect(heard).toEqual(["ready", "ready", "change", "change"]);
   });
 
   test("a token watches at most half of the node's 256 buckets", async () => {
-    const { clock, kv } = fixture();
+    const { clock, kv } = await fixture();
     const streams = new WatchStreams(clock, undefined, 1000);
-    const watch = (token, bucket, open = () => kv.watch("demo", {})) =>
-      streams.open({ token, bucket, open, mayGoOn: () => true, encode: () => "" });
+    const watch = (
+      token,
+      bucket,
+      open = () => kv.listings.watch("demo", { prefix: EMPTY_BYTES, since: "" }),
+    ) => streams.open({ token, bucket, open, mayGoOn: () => true, encode: () => "" });
     const fill = (token) =>
       Promise.all(Array.from({ length: 128 }, (_, at) => watch(token, `${token}${at}`)));
     const refusal = "256 buckets, and half as many of one token";
@@ -101,7 +118,7 @@ describe("GET /v1/watch/{bucket}", () => {
 
   test("a stalled client loses its place when memory is short", async () => {
     const memory = { isOver: false };
-    const f = fixture({ memory, limits: { watchesMax: 1 } });
+    const f = await fixture({ memory, limits: { watchesMax: 1 } });
     await f.send(WATCH);
     await new Promise(setImmediate);
     f.clock.advance(3000);
@@ -113,20 +130,20 @@ describe("GET /v1/watch/{bucket}", () => {
   });
 
   test("tells the same as lines", async () => {
-    const f = fixture();
+    const f = await fixture();
     await f.send("PUT /v1/kv/demo/a", "x");
     const headers = { Accept: "application/x-ndjson" };
     const response = await f.send(`${WATCH}?since=0&values=1`, null, headers);
-    const lines = (await response.text()).trim().split("\n");
+    const lines = (await textUpTo(response, /"ready":.*\n/)).trim().split("\n");
     expect(lines.map((line) => JSON.parse(line))).toEqual([
       expect.objectContaining({ key: "a", value: "x" }),
+      { id: `${f.clock.wallMs()}` },
       { ready: true },
-      { id: "1770091506789" },
     ]);
   });
 
   test("since is a while, an instant or an id, and the id of a browser wins", async () => {
-    const f = fixture();
+    const f = await fixture();
     const nowMs = f.clock.wallMs();
     expect((await askedBy(f, "")).since).toBe("");
     expect((await askedBy(f, "?since=10m")).since).toBe(`${nowMs - 600_000}`);
@@ -141,9 +158,9 @@ describe("GET /v1/watch/{bucket}", () => {
   });
 
   test("says with empty lines that it is there while nothing can be told yet", async () => {
-    const f = fixture();
+    const f = await fixture();
     const told = Promise.withResolvers<void>();
-    f.kv.watch = async () =>
+    f.kv.listings.watch = async () =>
       (async function* events() {
         await told.promise;
         yield [{ kind: "ready" } as const];
@@ -163,7 +180,7 @@ describe("GET /v1/watch/{bucket}", () => {
   });
 
   test("one watcher too many is overloaded, and who goes makes room", async () => {
-    const f = fixture({ limits: { watchesMax: WATCHERS_MAX } });
+    const f = await fixture({ limits: { watchesMax: WATCHERS_MAX } });
     const open = (): Promise<Response> => f.send(WATCH);
     const responses = await Promise.all(Array.from({ length: WATCHERS_MAX }, open));
     await problemOf(await open(), 503, "overloaded");

@@ -133,7 +133,7 @@ describe("the page of metrics does not grow with what clients do", () => {
 
   test("100,000 keys leave the number of series as it was", async () => {
     const metrics = new Metrics();
-    const { send } = fixture({ metrics });
+    const { send } = await fixture({ metrics });
     const visit = async (key: string): Promise<void> => {
       await send(`GET /v1/kv/demo/${key}`);
     };

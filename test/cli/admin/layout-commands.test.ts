@@ -12,7 +12,7 @@ interface World extends Fixture {
 }
 
 async function withServer(body: (world: World) => Promise<void>): Promise<void> {
-  const parts = fixture({ hosts: ["127.0.0.1"] });
+  const parts = await fixture({ hosts: ["127.0.0.1"] });
   const server = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: (r) => parts.app.fetch(r) });
   const url = `http://127.0.0.1:${server.port}`;
   const run: World["run"] = (...args) => hutch(args, { environment: { HUTCH_URL: url } });

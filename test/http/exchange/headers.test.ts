@@ -1,6 +1,7 @@
 /** The hand-written parser of headers and the schema of the same headers say the same. */
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
+import { utf8 } from "../../../src/base/bytes.ts";
 import { HutchError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
 import { parseDurationMs } from "../../../src/base/text/spellings.ts";
@@ -14,7 +15,11 @@ import { httpServices } from "../../../src/http/exchange/services.ts";
 import { READ_HEADERS, WRITE_HEADERS } from "../../../src/http/request/header-schema.ts";
 import { YEAR_10000_MS } from "../../../src/base/text/dates.ts";
 import { TTL_MS_MIN } from "../../../src/http/request/header-values.ts";
-import { CountingRandom, FakeAdmin, FakeKv, ManualClock } from "../../support/fakes/fake-kv.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { PUT } from "../../harness/parts/one-node.ts";
+import { FakeAdmin } from "../../support/fakes/fake-admin.ts";
+import { TurnClock } from "../../support/fakes/turn-clock.ts";
+import { KvSpy } from "../../support/kv-spy.ts";
 
 const LEVEL = /^\s*(?:ONE|QUORUM|ALL)\s*$/i;
 const MEMBER = String.raw`(?:(?:n|r|w|pr|pw|dw)=[1-9][0-9]{0,3}|sloppy(?:=\?[01])?)`;
@@ -63,18 +68,21 @@ function isAllowed(schema, headers: Record<string, string>): boolean {
   );
 }
 
-const clock = new ManualClock();
-const kv = new FakeKv(clock);
-kv.nodeCount = 10_000;
+const clock = new TurnClock();
+const { kv } = await KvSpy.start(clock);
+// So large that no count of four digits is above it: ranges are not a matter of form.
+const properties = { ...kv.buckets.properties("demo"), n: 9999 };
+kv.buckets.properties = () => properties;
+kv.keys.effectiveN = () => properties.n;
 const services = httpServices({
   kv,
   admin: new FakeAdmin(),
-  random: new CountingRandom(),
+  random: new Prng(1),
   clock,
   logger: silentLogger,
 });
-// So large that no count of four digits is above it: ranges are not a matter of form.
-await kv.setBucket("demo", "put", { n: 9999 });
+
+const { session } = await kv.keys.write("demo", utf8("a"), { ...PUT, session: "new" });
 
 const exchangeOf = (headers: Record<string, string>, query = ""): Exchange =>
   new Exchange(
@@ -118,7 +126,7 @@ const VALUES: Record<string, fc.Arbitrary<string>> = {
     ),
     fc.constantFrom("One", "ALL", "r=2, w=2", "sloppy=?0", "r=0", "w=10000", "r=2;q", "STRONG"),
   ),
-  "x-session": fc.constantFrom("new", "s-1"),
+  "x-session": fc.constantFrom("new", session),
   "x-timeout": fc.oneof(
     pieces("2", "0", "60", "s", "ms", ".", "-", "1e3"),
     fc.integer().map((n) => `${n}ms`),

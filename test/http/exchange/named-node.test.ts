@@ -5,14 +5,14 @@ import type { OtherNodesApi } from "../../../src/http/api/admin-api.ts";
 import { Access } from "../../../src/http/gate/access.ts";
 import { TokenTable } from "../../../src/http/tokens/token-table.ts";
 import type { PassedAnswer, PassedRequest } from "../../../src/administration/reports.ts";
-import { ManualClock } from "../../support/fakes/fake-kv.ts";
+import { TurnClock } from "../../support/fakes/turn-clock.ts";
 import { fixture, jsonOf, problemOf } from "../fixture.ts";
 
 /** A node that passes everything on to another one, whose requests are kept. */
-function pair(options: Parameters<typeof fixture>[0] = {}) {
+async function pair(options: Parameters<typeof fixture>[0] = {}) {
   let answer: (request: PassedRequest) => Promise<PassedAnswer>;
   const passed: PassedRequest[] = [];
-  const far = fixture({
+  const far = await fixture({
     others: { pass: () => Promise.reject(), onPassed: (given) => void (answer = given) },
   });
   const others: OtherNodesApi = {
@@ -22,11 +22,11 @@ function pair(options: Parameters<typeof fixture>[0] = {}) {
       return answer(request);
     },
   };
-  return { near: fixture({ others, ...options }), far, passed };
+  return { near: await fixture({ others, ...options }), far, passed };
 }
 
 test("method, body and answer travel as they are; what is about no single node stays", async () => {
-  const { near, passed } = pair();
+  const { near, passed } = await pair();
   const taken = await near.send("POST /v1/admin/snapshot?node=n2", '{"name":"monday"}');
   expect(taken.headers.get("location")).toStartWith("/v1/admin/jobs/");
   expect(await jsonOf(taken)).toMatchObject({ name: "monday" });
@@ -51,12 +51,16 @@ test("method, body and answer travel as they are; what is about no single node s
 });
 
 test("a node alone has nobody to pass a request on to", async () => {
-  await problemOf(await fixture().send("GET /v1/admin/storage?node=n2"), 400, "bad-request");
+  await problemOf(
+    await (await fixture()).send("GET /v1/admin/storage?node=n2"),
+    400,
+    "bad-request",
+  );
 });
 
 test("nothing else can be asked of another node, whatever it is sent", async () => {
   let answer: ((request: PassedRequest) => Promise<PassedAnswer>) | undefined;
-  const { kv } = fixture({
+  const { spy } = await fixture({
     others: { pass: () => Promise.reject(), onPassed: (given) => void (answer = given) },
   });
   const body = new TextEncoder().encode("1");
@@ -64,7 +68,7 @@ test("nothing else can be asked of another node, whatever it is sent", async () 
     expect(await answer!({ method: "PUT", target, headers: [], body })).toMatchObject({
       status: 501,
     });
-  expect(kv.writeCount).toBe(0);
+  expect(spy.writeCount).toBe(0);
 });
 
 test("a token counts where the client comes in; one for some places only is not passed on", async () => {
@@ -75,8 +79,8 @@ test("a token counts where the client comes in; one for some places only is not 
     entry("reader", { roles: ["read"] }),
     entry("guest", { roles: ["read"], scopes: [{ bucket: "demo" }] }),
   ] as never);
-  const { near, passed } = pair({
-    access: new Access(table, sha256, new ManualClock()),
+  const { near, passed } = await pair({
+    access: new Access(table, sha256, new TurnClock()),
   });
   const get = (path: string, token: string) =>
     near.send(`GET ${path}?node=n2`, null, { Authorization: `Bearer ${token}` });
@@ -89,7 +93,7 @@ test("a token counts where the client comes in; one for some places only is not 
 });
 
 test("events are asked for one by one while somebody listens, each of a whole second, and end with their node", async () => {
-  const { near, far, passed } = pair();
+  const { near, far, passed } = await pair();
   /** Seconds pass there until the answer is here. */
   const later = async <Value>(answer: Promise<Value>): Promise<Value> => {
     let isHere = false;

@@ -87,7 +87,7 @@ describe("rangeOf()", () => {
 
 describe("GET with Range", () => {
   const film = async (options = {}) => {
-    const f = fixture(options);
+    const f = await fixture(options);
     await f.send("PUT /v1/kv/media/film", "0123456789", {
       "Content-Type": "video/webm",
       "X-Meta-Title": "Zoo",
@@ -161,13 +161,13 @@ describe("GET with Range", () => {
   });
 
   test("counts the bytes as they are stored, and one sibling that is named", async () => {
-    const f = fixture();
+    const f = await fixture();
     const packed = Bun.gzipSync("0123456789");
     await f.send("PUT /v1/kv/media/packed", packed, { "Content-Encoding": "gzip" });
     const part = await f.send("GET /v1/kv/media/packed", null, { Range: "bytes=0-1" });
     expect([part.status, part.headers.get("content-encoding")]).toEqual([206, "gzip"]);
     expect(part.headers.get("content-range")).toBe(`bytes 0-1/${packed.length}`);
-    await f.kv.setBucket("media", "put", { blindPut: "sibling" });
+    await f.kv.buckets.set("media", "put", { blindPut: "sibling" });
     for (const value of ["one", "two"]) await f.send("PUT /v1/kv/media/two", value);
     const range = { Range: "bytes=0-0" };
     const both = await f.send("GET /v1/kv/media/two", null, range);

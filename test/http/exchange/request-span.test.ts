@@ -30,7 +30,7 @@ const REQUESTS = [
 
 test("each request has one span with its route and status; what the client asked wrongly is no error", async () => {
   const tracer = new SpanBook();
-  const { send } = fixture({ tracer });
+  const { send } = await fixture({ tracer });
   for (const [line, headers, route, status, problem] of REQUESTS) {
     tracer.spans.length = 0;
     const [method] = line.split(" ");
@@ -65,8 +65,8 @@ test.each([
   ["data-corrupt", 500],
 ])("%s is an error of the server", async (code, status) => {
   const tracer = new SpanBook();
-  const { send, kv } = fixture({ tracer });
-  kv.failure = new HutchError(code, "it failed");
+  const { send, spy } = await fixture({ tracer });
+  spy.failure = new HutchError(code, "it failed");
   for (const line of ["PUT /v1/kv/b/k", "GET /v1/kv/b/k", "GET /v1/kv/b", "POST /v1/kv/b"]) {
     tracer.spans.length = 0;
     await send(line, line.startsWith("P") ? "v" : null);

@@ -6,7 +6,7 @@ import { fixture } from "../fixture.ts";
 test("a client that leaves in the middle of a wait is no failure, of an export as of a watch", async () => {
   const logged = [];
   const log = (event) => logged.push(event);
-  const f = fixture({ logger: { ...silentLogger, warn: log, error: log } });
+  const f = await fixture({ logger: { ...silentLogger, warn: log, error: log } });
   const record = { key: new Uint8Array([1]), record: "x".repeat(100_000) };
   for (const [name, path, first] of [
     ["export", "/v1/export/demo", record],
@@ -19,7 +19,7 @@ test("a client that leaves in the middle of a wait is no failure, of an export a
       yield first;
       yield first;
     })();
-    f.kv[name] = () => events;
+    f.kv.listings[name] = () => events;
     const response = await f.send(`GET ${path}`);
     const reader = response.body.getReader();
     expect((await reader.read()).done).toBe(false);

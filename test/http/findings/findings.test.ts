@@ -23,6 +23,7 @@ import { nameFindings } from "../../../src/http/findings/member-findings.ts";
 import { seedFindings } from "../../../src/http/findings/seed-findings.ts";
 import { voteFindings } from "../../../src/http/findings/setting-notes.ts";
 import { networkFindings } from "../../../src/http/findings/network-findings.ts";
+import { KvSpy } from "../../support/kv-spy.ts";
 
 const HOUR = 3_600_000;
 const NOW = 1e12;
@@ -194,12 +195,12 @@ describe("rules", () => {
     expect(codesWith(["c"])).toEqual(["node-lossy c"]);
   });
 
-  test("the facts omit the key that an incomplete link quotes", () => {
+  test("the facts omit the key that an incomplete link quotes", async () => {
     const summaries = () => [
       { bucket: "b", cluster: "eu", state: "incomplete", why: "key PLANTED" },
     ];
     const facts = ownFacts({
-      kv: { buckets: {} },
+      kv: (await KvSpy.start()).kv,
       commands: { crossSlots: { recent: () => [] } },
       clock: { monoMs: () => 0 },
       admission: { heavy: { times: { groupable: () => [] } } },

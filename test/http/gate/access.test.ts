@@ -9,7 +9,10 @@ import { ROUTES } from "../../../src/http/routes.ts";
 import { parseTokenFile, type TokenEntry } from "../../../src/http/tokens/token-file.ts";
 import { TokenTable } from "../../../src/http/tokens/token-table.ts";
 import type { LogFields } from "../../../src/ports/logger.ts";
-import { CountingRandom, FakeAdmin, FakeKv, ManualClock } from "../../support/fakes/fake-kv.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { FakeAdmin } from "../../support/fakes/fake-admin.ts";
+import { TurnClock } from "../../support/fakes/turn-clock.ts";
+import { KvSpy } from "../../support/kv-spy.ts";
 import { createApp } from "../../../src/http/app.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
 import { fixture, jsonOf, problemOf } from "../fixture.ts";
@@ -27,12 +30,16 @@ function entry(id: string, roles: TokenEntry["roles"], more: Partial<TokenEntry>
 const tokenOf = (id: string): string => `secret-${id}`;
 
 /** A fixture with authentication; the clock is the application's. */
-function guarded(entries: readonly TokenEntry[], options: Partial<AppOptions> = {}) {
-  const clock = new ManualClock();
+async function guarded(
+  entries: readonly TokenEntry[],
+  options: Partial<AppOptions> = {},
+  shared?: KvSpy,
+) {
+  const clock = new TurnClock();
   const access = new Access(new TokenTable(entries), digest, clock);
   const lines: [event: string, fields: LogFields][] = [];
   const auditSink = (event: string, fields: LogFields) => void lines.push([event, fields]);
-  const made = fixture({ access, auditSink, clock, ...options });
+  const made = await fixture({ access, auditSink, clock, ...options }, shared);
   return { ...made, clock, access, lines };
 }
 
@@ -46,8 +53,9 @@ const EVERYBODY: readonly TokenEntry[] = [
 
 describe("who may do what", () => {
   test("without a token every route but the open ones is 401, and nothing is written", async () => {
+    const spy = await KvSpy.start();
     for (const route of ROUTES) {
-      const { send, kv } = guarded(EVERYBODY);
+      const { send } = await guarded(EVERYBODY, {}, spy);
       const body = route.method === "GET" ? null : "{}";
       const response = await send(`${route.method} ${concrete(route.path)}`, body);
       if (route.role === "none") {
@@ -56,7 +64,7 @@ describe("who may do what", () => {
       }
       expect(response.headers.get("www-authenticate")).toStartWith("Bearer");
       await problemOf(response, 401, "unauthenticated");
-      expect(kv.writeCount).toBe(0);
+      expect(spy.writeCount).toBe(0);
     }
   });
 
@@ -68,9 +76,11 @@ describe("who may do what", () => {
       neighbour: ["none", "link"],
       boss: ["none", "read", "write", "metrics", "link", "admin"],
     };
+    const spy = await KvSpy.start();
     for (const route of ROUTES)
       for (const [id, roles] of Object.entries(rights)) {
-        const { send, kv } = guarded(EVERYBODY);
+        const { send } = await guarded(EVERYBODY, {}, spy);
+        const before = spy.writeCount;
         const body = route.method === "GET" ? null : "{}";
         const line = `${route.method} ${concrete(route.path)}`;
         const response = await send(line, body, bearer(tokenOf(id)));
@@ -78,23 +88,23 @@ describe("who may do what", () => {
         expect(`${id} ${line} ${isRefused}`).toBe(`${id} ${line} ${!roles.includes(route.role)}`);
         if (isRefused) {
           await problemOf(response, 403, "forbidden");
-          expect(kv.writeCount).toBe(0);
+          expect(spy.writeCount).toBe(before);
         }
       }
   });
 
   test("HEAD asks for what GET asks for", async () => {
-    const { send } = guarded(EVERYBODY);
+    const { send } = await guarded(EVERYBODY);
     expect((await send("HEAD /v1/kv/demo/a")).status).toBe(401);
     expect((await send("HEAD /v1/kv/demo/a", null, bearer(tokenOf("writer")))).status).toBe(403);
     expect((await send("HEAD /v1/kv/demo/a", null, bearer(tokenOf("reader")))).status).toBe(404);
   });
 
   test("malformed, unknown and expired tokens get the very same answer", async () => {
-    const { send, clock, kv } = guarded([
+    const { send, clock, spy } = await guarded([
       entry("old", ["admin"], { expiresAt: "2001-01-01T00:00:00Z" }),
     ]);
-    clock.nowMs = Date.parse("2026-01-01T00:00:00Z");
+    clock.setWall(Date.parse("2026-01-01T00:00:00Z"));
     const answers = new Set<string>();
     const headers = [
       {},
@@ -115,20 +125,22 @@ describe("who may do what", () => {
       answers.add(JSON.stringify({ ...problem, requestId: "" }));
     }
     expect(answers.size).toBe(1);
-    expect(kv.writeCount).toBe(0);
+    expect(spy.writeCount).toBe(0);
   });
 
   test("a token ends at the instant it expires, also when it was used before", async () => {
-    const { send, clock } = guarded([entry("t", ["read"], { expiresAt: "2026-06-01T00:00:00Z" })]);
-    clock.nowMs = Date.parse("2026-06-01T00:00:00Z") - 1;
+    const { send, clock } = await guarded([
+      entry("t", ["read"], { expiresAt: "2026-06-01T00:00:00Z" }),
+    ]);
+    clock.setWall(Date.parse("2026-06-01T00:00:00Z") - 1);
     const get = () => send("GET /v1/kv/demo/a", null, bearer(tokenOf("t")));
     expect((await get()).status).toBe(404);
-    clock.nowMs++;
+    clock.advance(1);
     expect((await get()).status).toBe(401);
   });
 
   test("another table is in force with the next request", async () => {
-    const { send, access } = guarded([entry("a", ["read"])]);
+    const { send, access } = await guarded([entry("a", ["read"])]);
     const get = (id: string) => send("GET /v1/kv/demo/k", null, bearer(tokenOf(id)));
     expect((await get("a")).status).toBe(404);
     access.replace(new TokenTable([entry("b", ["read"])]));
@@ -137,7 +149,7 @@ describe("who may do what", () => {
   });
 
   test("a route of peers does not exist here, for any client", async () => {
-    const { send } = guarded(EVERYBODY);
+    const { send } = await guarded(EVERYBODY);
     for (const path of ["/peer", "/v1/peer", "/v1/internal/replicate", "/hutch/peer"])
       for (const headers of [{}, bearer(tokenOf("boss"))])
         await problemOf(await send(`POST ${path}`, "{}", headers), 404, "no-such-route");
@@ -155,9 +167,9 @@ describe("places", () => {
   const statusOf = async (sent: Promise<Response>) => (await sent).status;
 
   test("a key outside is 403 whether it exists or not, and nothing is written", async () => {
-    const { send, kv } = guarded(SCOPED);
+    const { send, spy } = await guarded(SCOPED);
     await send("PUT /v1/kv/users/us%2Fann", "x", bearer(tokenOf("boss")));
-    const writes = kv.writeCount;
+    const writes = spy.writeCount;
     const texts = new Set<string>();
     for (const key of ["us%2Fann", "us%2Fbob", "e", "EU%2Fann"]) {
       for (const line of ["GET", "PUT", "DELETE"].map((m) => `${m} /v1/kv/users/${key}`)) {
@@ -171,18 +183,18 @@ describe("places", () => {
     const id = Buffer.from("us/ann").toString("base64url");
     expect(await statusOf(send(`GET /v1/kv64/users/${id}`, null, eu))).toBe(403);
     expect(await statusOf(send("GET /v1/kv/other/eu%2Fann", null, eu))).toBe(403);
-    expect(kv.writeCount).toBe(writes);
+    expect(spy.writeCount).toBe(writes);
     expect(await statusOf(send("PUT /v1/kv/users/eu%2Fann", "v", eu))).toBe(204);
     expect(await statusOf(send("GET /v1/kv/users/eu/ann", null, eu))).toBe(200);
     expect(await statusOf(send("PUT /v1/kv/users/us%2Fcid", "v", all))).toBe(204);
   });
 
   test("a watch stays within, and ends when its token is withdrawn", async () => {
-    const { send, kv, access, clock } = guarded(SCOPED);
+    const { send, access, clock, kv } = await guarded(SCOPED);
     const watch = (query: string): Promise<Response> =>
       send(`GET /v1/watch/users${query}`, null, eu);
     await problemOf(await watch("?since=0"), 403, "forbidden");
-    kv.watch = async () =>
+    kv.listings.watch = async () =>
       (async function* events() {
         for (let i = 0; i < 3; i++) {
           yield [{ kind: "marker", marker: `${i}` }];
@@ -195,7 +207,7 @@ describe("places", () => {
   });
 
   test("a listing stays within; an export wants the whole bucket", async () => {
-    const { send } = guarded(SCOPED);
+    const { send } = await guarded(SCOPED);
     await send("PUT /v1/kv/users/eu%2Fann", "x", eu);
     const list = (query: string, headers = eu) => send(`GET /v1/kv/users${query}`, null, headers);
     for (const query of ["", "?prefix=", "?prefix=e", "?prefix=us/", "?start=eu/"])
@@ -209,12 +221,12 @@ describe("places", () => {
   });
 
   test("a batch with one operation outside is refused as a whole", async () => {
-    const { send, kv } = guarded([...SCOPED, entry("w", ["write"])]);
+    const { send, spy } = await guarded([...SCOPED, entry("w", ["write"])]);
     const ops = (...list: readonly object[]) => JSON.stringify({ ops: list });
     const inside = { op: "put", bucket: "users", key: "eu/a", value: "1" };
     const outside = { op: "put", bucket: "users", key: "us/a", value: "1" };
     await problemOf(await send("POST /v1/batch", ops(inside, outside), eu), 403, "forbidden");
-    expect(kv.writeCount).toBe(0);
+    expect(spy.writeCount).toBe(0);
     expect(await statusOf(send("POST /v1/batch", ops(inside), eu))).toBe(200);
     // Reading in a batch is reading.
     const get = ops({ op: "get", bucket: "users", key: "eu/a" });
@@ -222,18 +234,18 @@ describe("places", () => {
   });
 
   test("lines of an import outside fail, each by itself", async () => {
-    const { send, kv } = guarded(SCOPED);
+    const { send, spy } = await guarded(SCOPED);
     const lines = '{"key":"eu/a","value":"1"}\n{"key":"us/a","value":"1"}\n';
     const type = { "Content-Type": "application/x-ndjson" };
     const report = await jsonOf(
       await send("POST /v1/import/users?mode=write", lines, { ...eu, ...type }),
     );
     expect([report.imported, report.failed, report.errors[0].code]).toEqual([1, 1, "forbidden"]);
-    expect(kv.writeCount).toBe(1);
+    expect(spy.writeCount).toBe(1);
   });
 
   test("buckets are shown as far as they may be touched, and so is the place of a key", async () => {
-    const { send } = guarded(SCOPED);
+    const { send } = await guarded(SCOPED);
     const boss = bearer(tokenOf("boss"));
     const json = { "Content-Type": "application/json" };
     for (const bucket of ["users", "other"])
@@ -252,7 +264,7 @@ describe("places", () => {
 
   test("a token is told its own name, roles and scopes, and nothing else", async () => {
     const scopes = [{ bucket: "users", prefix: "eu/" }];
-    const { send } = guarded([entry("app", ["read"], { scopes }), entry("ops", ["admin"])]);
+    const { send } = await guarded([entry("app", ["read"], { scopes }), entry("ops", ["admin"])]);
     const holderOf = async (id: string) =>
       jsonOf(await send("GET /v1/token", null, bearer(tokenOf(id))));
     expect(await holderOf("app")).toEqual({ id: "app", roles: ["read"], scopes });
@@ -283,7 +295,7 @@ describe("places", () => {
   });
 
   test("a token that may only write is not shown what others wrote beside it", async () => {
-    const { send } = guarded([entry("w", ["write"])]);
+    const { send } = await guarded([entry("w", ["write"])]);
     const headers = { ...bearer(tokenOf("w")), Prefer: "return=representation" };
     const response = await send("PUT /v1/kv/demo/a", "v", headers);
     expect([response.status, await response.text()]).toEqual([204, ""]);
@@ -292,23 +304,22 @@ describe("places", () => {
 
 describe("hot answers", () => {
   test("an answer that is kept is never given to somebody who may not have it", async () => {
-    const made = guarded([
+    const made = await guarded([
       entry("reader", ["read"], { expiresAt: "2026-06-01T00:00:00Z" }),
       entry("writer", ["write"]),
       entry("elsewhere", ["read"], { scopes: [{ bucket: "other" }] }),
       entry("slow", ["read"], { requestsPerSecond: 1 }),
     ]);
-    made.clock.nowMs = Date.parse("2026-01-01T00:00:00Z");
+    made.clock.setWall(Date.parse("2026-01-01T00:00:00Z"));
     const get = async (headers: Record<string, string>) =>
       (await made.send("GET /v1/kv/demo/hot", null, headers)).status;
     await made.send("PUT /v1/kv/demo/hot", "v", bearer(tokenOf("writer")));
     const reader = bearer(tokenOf("reader"));
     let reads = 0;
-    const read = made.kv.read.bind(made.kv);
-    made.kv.isFresh = () => true;
-    made.kv.read = (...args) => {
+    const read = made.kv.keys.read.bind(made.kv.keys);
+    made.kv.keys.read = (...args) => {
       reads++;
-      return { ...read(...args), freshness: 7 };
+      return read(...args);
     };
     for (let i = 0; i < 5; i++) expect(await get(reader)).toBe(200);
     // Otherwise nothing was kept, and this test shows nothing.
@@ -323,7 +334,7 @@ describe("hot answers", () => {
     expect([await get(bearer(tokenOf("slow"))), await get(bearer(tokenOf("slow")))]).toEqual([
       200, 429,
     ]);
-    made.clock.nowMs = Date.parse("2026-06-01T00:00:00Z");
+    made.clock.setWall(Date.parse("2026-06-01T00:00:00Z"));
     expect(await get(reader)).toBe(401);
     made.access.replace(new TokenTable([]));
     expect(await get(reader)).toBe(401);
@@ -332,7 +343,7 @@ describe("hot answers", () => {
 
 test("what somebody may not touch he does not make hot", async () => {
   const scopes = [{ bucket: "demo", prefix: "mine/" }];
-  const { send, clock } = guarded([
+  const { send, clock } = await guarded([
     entry("reader", ["read"]),
     entry("some", ["read", "write"], { scopes }),
   ]);
@@ -354,7 +365,7 @@ test("what somebody may not touch he does not make hot", async () => {
 
 describe("rates", () => {
   test("over its rate a token gets 429 with Retry-After and writes nothing; others go on", async () => {
-    const { send, clock, kv } = guarded([
+    const { send, clock, spy } = await guarded([
       entry("busy", ["write"], { requestsPerSecond: 10 }),
       entry("calm", ["write"]),
     ]);
@@ -363,7 +374,7 @@ describe("rates", () => {
     const refused = await put("busy");
     expect(refused.headers.get("retry-after")).toBe("1");
     await problemOf(refused, 429, "rate-limited");
-    expect(kv.writeCount).toBe(10);
+    expect(spy.writeCount).toBe(10);
     expect((await put("calm")).status).toBe(204);
     clock.advance(100);
     expect((await put("busy")).status).toBe(204);
@@ -373,7 +384,7 @@ describe("rates", () => {
 
 describe("audit", () => {
   test("an act of administration is one line: who, what, from where, how it ended", async () => {
-    const { send, lines } = guarded(EVERYBODY);
+    const { send, lines } = await guarded(EVERYBODY);
     await send("POST /v1/admin/flush", "", bearer(tokenOf("boss")));
     await send("PUT /v1/buckets/demo", '{"n":0}', bearer(tokenOf("boss")));
     await send("GET /v1/admin/jobs", null, bearer(tokenOf("boss")));
@@ -384,7 +395,7 @@ describe("audit", () => {
   });
 
   test("refusals name the route and the token's id, no token and no key", async () => {
-    const { send, lines } = guarded(EVERYBODY);
+    const { send, lines } = await guarded(EVERYBODY);
     await send("GET /v1/kv/demo/private-key", null, bearer("guessed-token"));
     await send("PUT /v1/kv/demo/private-key", "value", bearer(tokenOf("reader")));
     expect(lines.map(([event, { who, code, route }]) => [event, who, code, route])).toEqual([
@@ -397,7 +408,7 @@ describe("audit", () => {
   });
 
   test("a thousand refusals in a second are a few lines, and the next one counts the rest", async () => {
-    const { send, lines, clock } = guarded(EVERYBODY);
+    const { send, lines, clock } = await guarded(EVERYBODY);
     for (let i = 0; i < 1000; i++) await send("GET /v1/kv/demo/a");
     expect(lines).toHaveLength(10);
     clock.advance(1000);
@@ -483,11 +494,11 @@ describe("the table", () => {
 
 test("without authentication nothing is asked, and the acts are of anybody", async () => {
   const lines: LogFields[] = [];
-  const clock = new ManualClock();
+  const clock = new TurnClock();
   const app = createApp({
-    kv: new FakeKv(clock),
+    kv: (await KvSpy.start(clock)).kv,
     admin: new FakeAdmin(),
-    random: new CountingRandom(),
+    random: new Prng(1),
     clock,
     logger: silentLogger,
     auditSink: (_, fields) => void lines.push(fields),
@@ -505,15 +516,12 @@ describe("a client behind a global fetch that adds the current user's token", ()
 
   /** Ann may use the bucket, and Bob may not. */
   async function stage(hasTokens: boolean, options: Partial<HutchClientOptions> = {}) {
-    const { app } = hasTokens ? guarded(USERS) : fixture();
+    const { app } = hasTokens ? await guarded(USERS) : await fixture();
     const paths: string[] = [];
     const spy = spyOn(globalThis, "fetch").mockImplementation(async (url, init) => {
       paths.push(new URL(url).pathname);
       const headers = { ...bearer(tokenOf(user.getStore()!)), ...init.headers };
-      const response = await app.fetch(new Request(url, { ...init, headers }));
-      // The fake store reports no age, without which no result is kept.
-      response.headers.set("X-Age", "0ms");
-      return response;
+      return app.fetch(new Request(url, { ...init, headers }));
     });
     const bucket = new HutchClient({ urls: ["http://localhost:7001"], ...options }).bucket("demo");
     await user.run("ann", () => bucket.put("k", "of ann"));

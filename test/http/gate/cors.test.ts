@@ -10,8 +10,8 @@ const WANTED = {
 const allowed = (answer: Response): string | null =>
   answer.headers.get("access-control-allow-origin");
 
-describe("with an allowed origin", () => {
-  const { send } = fixture({ origins: [OURS] });
+describe("with an allowed origin", async () => {
+  const { send } = await fixture({ origins: [OURS] });
 
   test("its pages are told that they may ask, with the headers they named", async () => {
     const answer = await send("OPTIONS /v1/kv/demo/a", null, { Origin: OURS, ...WANTED });
@@ -65,7 +65,7 @@ describe("with an allowed origin", () => {
 });
 
 test("without allowed origins nobody is told anything", async () => {
-  const { send } = fixture();
+  const { send } = await fixture();
   const answer = await send("OPTIONS /v1/kv/demo/a", null, { Origin: OURS, ...WANTED });
   expect([answer.status, allowed(answer)]).toEqual([403, null]);
 });

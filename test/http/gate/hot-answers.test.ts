@@ -9,19 +9,19 @@ const OVERFULL_KEYS = 4000;
 const VALUE = "v".repeat(4096);
 
 test("a cache with space admits a repeated response at once, and a full one admits few", async () => {
-  const { send, kv } = fixture();
-  const read = kv.read.bind(kv);
+  const { send, kv } = await fixture();
+  await send("PUT /v1/kv/demo/any", VALUE);
+  const read = kv.keys.read.bind(kv.keys);
   let reads = 0;
   let keyNumber = 0;
-  kv.isFresh = () => true;
-  kv.read = (...args) => {
+  kv.keys.isFresh = () => true;
+  kv.keys.read = (bucket, _key, request) => {
     reads++;
-    return { ...read(...args), freshness: keyNumber };
+    return Object.assign(read(bucket, Buffer.from("any"), request), { freshness: keyNumber });
   };
   /** Requests a new key so many times, and returns how many of the requests reached the store. */
   const readsOfNewKey = async (requests: number): Promise<number> => {
     const path = `/v1/kv/demo/key-${++keyNumber}`;
-    await send(`PUT ${path}`, VALUE);
     const before = reads;
     for (let i = 0; i < requests; i++) expect(await (await send(`GET ${path}`)).text()).toBe(VALUE);
     return reads - before;
@@ -39,15 +39,15 @@ test("a cache with space admits a repeated response at once, and a full one admi
 });
 
 test("reads of many keys cache nothing, although keys share their write stamps", async () => {
-  const { send, kv } = fixture();
+  const { send, kv } = await fixture();
   await send("PUT /v1/kv/demo/any", "v");
-  const read = kv.read.bind(kv);
+  const read = kv.keys.read.bind(kv.keys);
   const prng = new Prng("uniform");
   let reads = 0;
-  kv.isFresh = () => true;
-  kv.read = (bucket, _key, request) => {
+  kv.keys.isFresh = () => true;
+  kv.keys.read = (bucket, _key, request) => {
     reads++;
-    return { ...read(bucket, Buffer.from("any"), request), freshness: prng.below(4) };
+    return Object.assign(read(bucket, Buffer.from("any"), request), { freshness: prng.below(4) });
   };
   for (let round = 0; round < 4; round++)
     for (let key = 0; key < 200; key++) await send(`GET /v1/kv/demo/key-${key}`);

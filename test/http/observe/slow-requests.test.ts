@@ -2,10 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import type { LogFields, Logger } from "../../../src/ports/logger.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
-import { FakeKv } from "../../support/fakes/fake-kv.ts";
 import { fixture } from "../fixture.ts";
 
-function slowFixture(slowRequestMs = 100) {
+async function slowFixture(slowRequestMs = 100) {
   const lines: LogFields[] = [];
   const logger: Logger = {
     ...silentLogger,
@@ -13,11 +12,11 @@ function slowFixture(slowRequestMs = 100) {
       if (event === "slow_request") lines.push(fields);
     },
   };
-  const made = fixture({ logger, slowRequestMs, keyHash: () => "hash" });
+  const made = await fixture({ logger, slowRequestMs, keyHash: () => "hash" });
   const { clock, kv } = made;
+  const { read } = kv.keys;
   const take = (ms: number, wait: number, node = "n2"): void => {
-    const read = FakeKv.prototype.read.bind(kv);
-    kv.read = (bucket, key, request) => {
+    kv.keys.read = (bucket, key, request) => {
       clock.advance(ms);
       if (wait > 0) request.waits?.waited("replicas", wait, node);
       return read(bucket, key, request);
@@ -28,7 +27,7 @@ function slowFixture(slowRequestMs = 100) {
 
 describe("slow requests", () => {
   test("one line says how long, why, and for whom, and does not tell the key", async () => {
-    const { send, lines, take } = slowFixture();
+    const { send, lines, take } = await slowFixture();
     take(250, 200);
     await send("GET /v1/kv/demo/secret-name");
     expect(lines).toHaveLength(1);
@@ -45,24 +44,24 @@ describe("slow requests", () => {
   });
 
   test("what waited for nobody was busy itself", async () => {
-    const { send, lines, take } = slowFixture();
+    const { send, lines, take } = await slowFixture();
     take(100, 0);
     await send("GET /v1/kv/demo/a");
     expect(lines[0]).toMatchObject({ ms: 100, reason: "local" });
   });
 
   test("quick ones leave no line, and with 0 no request does", async () => {
-    const quick = slowFixture();
+    const quick = await slowFixture();
     quick.take(99, 99);
     await quick.send("GET /v1/kv/demo/a");
-    const off = slowFixture(0);
+    const off = await slowFixture(0);
     off.take(60_000, 60_000);
     await off.send("GET /v1/kv/demo/a");
     expect([quick.lines, off.lines]).toEqual([[], []]);
   });
 
   test("at most five lines a second; the next one tells how many there were besides", async () => {
-    const { send, lines, take, clock } = slowFixture();
+    const { send, lines, take, clock } = await slowFixture();
     take(100, 0);
     for (let i = 0; i < 100; i++) await send("GET /v1/kv/demo/a");
     expect(lines.length).toBeLessThanOrEqual(5 + 10 * 5);

@@ -14,7 +14,7 @@ import { LayoutState } from "../../../../src/ring/layout-state.ts";
 import { planTransfers } from "../../../../src/ring/transfer-plan.ts";
 import { FakeLayoutControl } from "../../../support/fakes/fake-layout-control.ts";
 import { makeLocalNode } from "../../../harness/parts/local-node.ts";
-import { ManualClock } from "../../../support/fakes/fake-kv.ts";
+import { TurnClock } from "../../../support/fakes/turn-clock.ts";
 
 const Q = 16;
 const BYTES = 1000;
@@ -49,7 +49,7 @@ function setUp({ names = ["n1", "n2", "n3", "n4"], n = 3 } = {}) {
   const control = new FakeLayoutControl(layout, n);
   const known = [...names, "n6"].map((name) => member(name, name === "n3" ? "down" : "alive"));
   const byId = new Map(known.map((each) => [each.record.id, each]));
-  const clock = new ManualClock();
+  const clock = new TurnClock();
   const jobs = new AdminJobs(makeLocalNode({}));
   const views = Object.defineProperty({} as ViewHolder, "view", {
     get: () => new ClusterView(control.state(), idOf("n1"), byId),
