@@ -13,7 +13,7 @@ import { requireType } from "../text/accept.ts";
 import { emptyAnswer, jsonAnswer } from "../exchange/answers.ts";
 import type { KvApi } from "../api/kv-api.ts";
 import type { Exchange } from "../exchange/exchange.ts";
-import { SAVED_TIME, backupsOf } from "../keys/backup-routes.ts";
+import { SAVED_TIME } from "../keys/backup-routes.ts";
 import { NODE_HEADERS } from "../request/header-schema.ts";
 import { TTL_MS_MAX } from "../request/header-values.ts";
 import { readJson } from "../exchange/json-body.ts";
@@ -276,7 +276,7 @@ async function restoreBucket(exchange: Exchange): Promise<Response> {
   );
   checkRelations(before, properties, "patch");
   const savedMs = Number(exchange.query.text("until"));
-  await backupsOf(exchange).restoreProperties(bucket, properties, savedMs);
+  await exchange.services.kv.backups.restoreProperties(bucket, properties, savedMs);
   exchange.services.audit.noteChanges(exchange, before, kv.buckets.properties(bucket));
   return jsonAnswer(exchange, kv.buckets.properties(bucket));
 }

@@ -1,6 +1,5 @@
 /**
- * The interface that the REST API needs from a node. `node.ts` hands it `ClientRequests`; tests hand
- * it a map.
+ * The interface that the REST API needs from a node. `node.ts` hands it `ClientRequests`.
  *
  * All methods throw `HutchError` with the codes of docs/rest.md. `read` returns synchronously when
  * the data is at hand (no promise on the hot path).
@@ -34,10 +33,10 @@ export interface KvApi extends CommandStore {
   readonly buckets: CommandStore["buckets"] & BucketApi;
   /** The same keys for Redis clients. */
   readonly redis: CommandStore;
-  readonly automaticKind?: AutomaticKindApi;
-  readonly backups?: BackupApi;
-  readonly points?: RecoveryPointApi;
-  readonly deletions?: PrefixDeletionApi;
+  readonly automaticKind: AutomaticKindApi;
+  readonly backups: BackupApi;
+  readonly points: RecoveryPointApi;
+  readonly deletions: PrefixDeletionApi;
 }
 
 /** The first Redis write makes its bucket strong, unless someone has chosen its kind. */
@@ -64,7 +63,7 @@ interface KeyApi {
    */
   isFresh(freshness: number): boolean;
   /** Returns the result of a `read` that began at most `maxStalenessMs` ago. The request has no session. */
-  readBounded?(
+  readBounded(
     bucket: string,
     key: Uint8Array,
     request: ReadRequest,
@@ -109,7 +108,7 @@ interface KeyApi {
    * Writes the live values of an exported state over the existing ones. Returns the same as
    * `importMerge`.
    */
-  importWrite?(bucket: string, exported: ExportedKey, counts?: RestoreCounts): Promise<number>;
+  importWrite(bucket: string, exported: ExportedKey, counts?: RestoreCounts): Promise<number>;
   explain(bucket: string, key: Uint8Array): Promise<ExplainAnswer>;
 }
 
@@ -130,17 +129,17 @@ interface ListingApi {
   /** A watch that resumes from it gets all future changes, and perhaps the latest ones. */
   readonly markerOfNow: string;
   /** The watches that copy, catch up or wait for their client. */
-  readonly lateWatchCount?: number;
+  readonly lateWatchCount: number;
 }
 
 interface BucketApi {
   /** The usage and hit rates of the caches of all nodes. */
   cacheReport(): Promise<CacheReport>;
   /** The caches that refuse writes on this node. */
-  fullCaches?(): readonly string[];
+  fullCaches(): readonly string[];
   /** The buckets whose change of kind this node has lately refused, because a member is down. */
-  refusedKinds?(): readonly string[];
-  nearlyFullCollections?(): NearlyFullCollection[];
+  refusedKinds(): readonly string[];
+  nearlyFullCollections(): NearlyFullCollection[];
 
   names(): readonly string[];
   /** Every bucket of the cluster that holds a key or has properties; throws if the list may be incomplete. */

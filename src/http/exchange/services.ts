@@ -162,7 +162,7 @@ function watchesOf(
   metrics?.gauge(
     "hutch_watches_late",
     "Watches that receive their initial copy, catch up from a marker, or wait for a stalled client",
-    () => kv.listings.lateWatchCount ?? 0,
+    () => kv.listings.lateWatchCount,
   );
   return watches;
 }

@@ -16,7 +16,7 @@ export async function refusedDatabases(
 ): Promise<Refusals> {
   const known = nodes.flatMap(({ unchosenDatabases = [] }) => unchosenDatabases);
   const visible = [...new Set(known)].filter((name) => grant?.allowsBucket(name) !== false);
-  const refused = (await services.kv.automaticKind?.refusedAmong(visible)) ?? [];
+  const refused = await services.kv.automaticKind.refusedAmong(visible);
   if (refused.length === 0) return { findings: [], notes: [] };
   if (memberCount > 1) return { findings: [unchosenFinding(refused, "")], notes: [] };
   const { severity: _, ...note } = unchosenFinding(refused, "once a second node joins");

@@ -39,11 +39,11 @@ export function ownFacts(services: HttpServices): NodeFacts {
   const uncallable = services.others?.uncallable().slice(0, UNCALLABLE_MAX) ?? [];
   const network = services.others?.network?.();
   const memoryShortage = services.memory?.shortage;
-  const fullCaches = services.kv.buckets.fullCaches?.().slice(0, FULL_CACHES_MAX) ?? [];
-  const nearlyFullCollections = services.kv.buckets.nearlyFullCollections?.() ?? [];
-  const refusedKinds = [...(services.kv.buckets.refusedKinds?.() ?? [])];
+  const fullCaches = services.kv.buckets.fullCaches().slice(0, FULL_CACHES_MAX);
+  const nearlyFullCollections = services.kv.buckets.nearlyFullCollections();
+  const refusedKinds = [...services.kv.buckets.refusedKinds()];
   const groupableBuckets = services.admission.heavy.times.groupable();
-  const unchosenDatabases = [...(services.kv.automaticKind?.unchosenDatabases() ?? [])];
+  const unchosenDatabases = [...services.kv.automaticKind.unchosenDatabases()];
   const crossSlots = services.commands.crossSlots.recent(services.clock.monoMs());
   return {
     ...selfOf(services).facts(),

@@ -93,18 +93,12 @@ export const backupRoutes: readonly Route[] = [
   },
 ];
 
-export function backupsOf({ services }: Exchange): BackupApi {
-  const { backups } = services.kv;
-  if (backups !== undefined) return backups;
-  throw new HutchError("not-implemented", "Cannot save or restore: this node keeps no data");
-}
-
 async function saveKey(exchange: Exchange): Promise<Response> {
   const bucket = bucketOf(exchange, "/v1/backup/");
   const key = checkKey(exchange.query.bytes("key", "bad-key") ?? new Uint8Array(0));
   exchange.grant?.requirePrefix(bucket, key);
   const { kv, transfers } = exchange.services;
-  const saved = await backupsOf(exchange).save(bucket, key);
+  const saved = await exchange.services.kv.backups.save(bucket, key);
   if (saved === undefined)
     throw new HutchError("key-not-found", "Cannot save the key: it is absent");
   const headers = typedHeaders(exchange, BYTES_TYPE);
@@ -135,17 +129,17 @@ async function restoreKeys(exchange: Exchange): Promise<Response> {
     exchange.requireCaller();
     if (query.flag("last") && !request.isDryRun && task.errors.length === 0) {
       exchange.grant?.requirePrefix(bucket, new Uint8Array(0));
-      await backupsOf(exchange).complete(bucket, request);
+      await exchange.services.kv.backups.complete(bucket, request);
     }
   } finally {
     exchange.allowSilence(PATIENCE_SECONDS);
   }
   const errors = task.errors.toSorted((a, b) => a.line - b.line);
-  const { deletesKnownFromMs } = backupsOf(exchange);
+  const { deletesKnownFromMs } = exchange.services.kv.backups;
   const details = query.flag("details") && {
     outcomes: task.outcomes,
     deletesKnownFromMs,
-    takesProperties: backupsOf(exchange).takesProperties(bucket, request.untilMs),
+    takesProperties: exchange.services.kv.backups.takesProperties(bucket, request.untilMs),
   };
   return jsonAnswer(exchange, { counts: task.counts, errors, ...details } satisfies RestoreAnswer);
 }
@@ -162,7 +156,7 @@ class Restore {
 
   constructor(exchange: Exchange, bucket: string, request: RestoreRequest) {
     this.#exchange = exchange;
-    this.#backups = backupsOf(exchange);
+    this.#backups = exchange.services.kv.backups;
     this.#bucket = bucket;
     this.#request = request;
   }

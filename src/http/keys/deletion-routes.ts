@@ -10,11 +10,7 @@ import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import type { PassedAnswer } from "../../administration/reports.ts";
-import {
-  DELETION_STATES,
-  type PrefixDeletion,
-  type PrefixDeletionApi,
-} from "../../administration/prefix-deletion.ts";
+import { DELETION_STATES, type PrefixDeletion } from "../../administration/prefix-deletion.ts";
 import { jsonAnswer } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { bucketOf, checkKey } from "../exchange/key-path.ts";
@@ -113,17 +109,11 @@ export const deletionRoutes: readonly Route[] = [
   },
 ];
 
-function deletionsOf({ services }: Exchange): PrefixDeletionApi {
-  const { deletions } = services.kv;
-  if (deletions !== undefined) return deletions;
-  throw new HutchError("not-implemented", "Cannot delete by prefix: this node keeps no data");
-}
-
 async function beginDeletion(exchange: Exchange): Promise<Response> {
   const bucket = bucketOf(exchange, PATH);
   const prefix = prefixOf(exchange);
   exchange.grant?.requirePrefix(bucket, prefix);
-  const deletions = deletionsOf(exchange);
+  const { deletions } = exchange.services.kv;
   if (exchange.query.flag("dry-run")) {
     // The response shows keys.
     exchange.grant?.requireRole("read");
@@ -147,7 +137,7 @@ function prefixOf({ query }: Exchange): Uint8Array {
 
 function listDeletions(exchange: Exchange): Response {
   const bucket = bucketOf(exchange, PATH);
-  const jobs = deletionsOf(exchange)
+  const jobs = exchange.services.kv.deletions
     .all()
     .filter((job) => job.bucket === bucket)
     .filter(({ prefix }) => exchange.grant?.allowsPrefix(bucket, prefix) ?? true);
@@ -157,7 +147,7 @@ function listDeletions(exchange: Exchange): Response {
 async function cancelDeletion(exchange: Exchange): Promise<Response> {
   const { id } = await allowedJob(exchange);
   if (localJob(exchange, id) !== undefined)
-    return jsonAnswer(exchange, jobJson(await deletionsOf(exchange).cancel(id)));
+    return jsonAnswer(exchange, jobJson(await exchange.services.kv.deletions.cancel(id)));
   return jsonAnswer(exchange, await remoteJob(exchange, "DELETE", id));
 }
 
@@ -173,7 +163,7 @@ async function allowedJob(exchange: Exchange): Promise<DeletionJson> {
 }
 
 function localJob(exchange: Exchange, id: string): PrefixDeletion | undefined {
-  const jobs = deletionsOf(exchange).all();
+  const jobs = exchange.services.kv.deletions.all();
   return jobs.find((job) => job.id === id && job.bucket === exchange.bucket);
 }
 

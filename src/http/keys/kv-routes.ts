@@ -72,7 +72,7 @@ export function getKey(exchange: Exchange, key: Uint8Array): Response | Promise<
   const request = readRequestOf(exchange, bucket);
   if (exchange.hasQuery && exchange.query.viewFlag("explain")) return explain(exchange, key);
   const maxStalenessMs = maxStalenessOf(exchange);
-  if (maxStalenessMs !== undefined && request.session === "" && kv.keys.readBounded !== undefined) {
+  if (maxStalenessMs !== undefined && request.session === "") {
     const bounded = kv.keys.readBounded(bucket, key, request, maxStalenessMs);
     const answer = (settled: BoundedResult): Response | Promise<Response> =>
       answerOf(exchange, properties.n, request, settled.result, settled);

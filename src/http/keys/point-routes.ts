@@ -1,6 +1,6 @@
 /** The routes behind `hutch snapshot save --incremental`. A marker grows with the cluster, so it is sent as a body. */
 import { z } from "zod";
-import type { ChangedPage, RecoveryPointApi } from "../../administration/recovery-points.ts";
+import type { ChangedPage } from "../../administration/recovery-points.ts";
 import { EMPTY_BYTES, fromBase64url, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { jsonAnswer, typedHeaders } from "../exchange/answers.ts";
@@ -51,16 +51,10 @@ export const pointRoutes: readonly Route[] = [
   },
 ];
 
-function pointsOf(exchange: Exchange): RecoveryPointApi {
-  const { points } = exchange.services.kv;
-  if (points !== undefined) return points;
-  throw new HutchError("not-implemented", "Cannot save a recovery point: this node keeps no data");
-}
-
 async function beginPoint(exchange: Exchange): Promise<Response> {
   const { previous = "" } = await readJson(exchange, BEGIN);
   exchange.allowSilence(SILENCE_SECONDS);
-  return jsonAnswer(exchange, await pointsOf(exchange).begin(previous));
+  return jsonAnswer(exchange, await exchange.services.kv.points.begin(previous));
 }
 
 async function changedPage(exchange: Exchange): Promise<Response> {
@@ -70,7 +64,7 @@ async function changedPage(exchange: Exchange): Promise<Response> {
   const key = fromBase64url(after);
   if (key === undefined) throw new HutchError("bad-request", 'Cannot use "after": want base64url');
   exchange.allowSilence(SILENCE_SECONDS);
-  const chunks = chunksOf(exchange, () => pointsOf(exchange).page(bucket, marker, key));
+  const chunks = chunksOf(exchange, () => exchange.services.kv.points.page(bucket, marker, key));
   const headers = typedHeaders(exchange, "application/octet-stream");
   return streamedAnswer(exchange, exchange.services.streams, chunks, { headers });
 }

@@ -279,7 +279,7 @@ class Import {
       warnings: this.warnings,
       valueBytesMax: wholeBytesMax(this.#properties),
     };
-    const takesPages = exchange.services.kv.backups?.takesPages(this.#bucket) === true;
+    const takesPages = exchange.services.kv.backups.takesPages(this.#bucket);
     const slice = turns.begin();
     try {
       for await (const rows of this.warnings.watching(readRows(bodies.chunks(exchange), options))) {
@@ -366,10 +366,8 @@ class Import {
     const { kv } = this.#exchange.services;
     const run =
       this.#mode === "write"
-        ? kv.keys.importWrite?.bind(kv.keys)
+        ? kv.keys.importWrite.bind(kv.keys)
         : kv.keys.importMerge.bind(kv.keys);
-    if (run === undefined)
-      throw new HutchError("bad-request", "Cannot write an exported record; send only values");
     if (!this.#hasExported) this.#nameUnmetOptions();
     this.#hasExported = true;
     if (this.#mode === "write") this.#idempotency.noteOverwrite(exported.key);
@@ -434,7 +432,7 @@ class Import {
   async #decideKind(): Promise<void> {
     const { kv, clock } = this.#exchange.services;
     if (!kv.buckets.properties(this.#bucket).readOnly)
-      await kv.automaticKind?.decide(this.#bucket, clock.monoMs() + this.#timeoutMs);
+      await kv.automaticKind.decide(this.#bucket, clock.monoMs() + this.#timeoutMs);
   }
 
   #defaultExpiry(isChange: boolean): Expiry {

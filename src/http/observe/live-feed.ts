@@ -166,7 +166,7 @@ export class LiveFeed {
       hotKeys: this.#hotKeys.report(),
       watches: {
         open: this.#watches.openCount,
-        late: this.#kv.listings.lateWatchCount ?? 0,
+        late: this.#kv.listings.lateWatchCount,
         limit: this.#watches.limit,
       },
       replacedUnread: this.#kv.keys.counters.replacedUnread,
