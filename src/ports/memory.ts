@@ -17,6 +17,8 @@ export interface MemoryPressure {
   onMapLimit?(limit: (mappedBytesMax: number) => void): void;
   /** Reports a large piece of garbage, which an idle node would not collect by itself. */
   noteFreed?(bytes: number): void;
+  /** Reports bytes that have only passed through the node. They become garbage faster than a timer would notice. */
+  noteCarried?(bytes: number): void;
   /** True if this many more bytes may be held now. The method is absent if memory is not monitored. */
   hasRoomFor?(bytes: number): boolean;
   /** Like `hasRoomFor`, but in a shortage the caches give way first, so the caller must not be using one. */

@@ -26,6 +26,8 @@ export const SAMPLED = 16;
 export interface StoreRead {
   readonly value: Uint8Array;
   readonly sequence: number;
+  /** The value stays valid, because it was read from a blob. Other readers may share it. */
+  readonly isLasting: boolean;
 }
 
 export class ReadPath {
@@ -148,10 +150,11 @@ export class ReadPath {
 
   private answerFrom(view: StoreView, key: Uint8Array, memtable: Memtable): StoreRead | undefined {
     const { kind, sequence, valueStart, valueEnd } = this.found;
+    this.found.isLasting = false;
     if (kind !== BLOB_ENTRY) return answer(view, key, this.found, memtable.bytes);
     if (view.lostRanges.length > 0) refuseLost(view, key, sequence);
     const reference = decodeReference(memtable.bytes, valueStart, valueEnd);
-    return { value: memtable.blob!.reader.get(reference), sequence };
+    return { value: memtable.blob!.reader.get(reference), sequence, isLasting: true };
   }
 }
 
@@ -162,10 +165,10 @@ function answer(
   found: EntryLookup,
   bytes: Uint8Array = found.valueBytes,
 ): StoreRead | undefined {
-  const { kind, sequence, valueStart, valueEnd } = found;
+  const { kind, sequence, valueStart, valueEnd, isLasting } = found;
   if (view.lostRanges.length > 0) refuseLost(view, key, sequence);
   if (kind !== PUT_ENTRY) return undefined;
-  return { value: bytes.subarray(valueStart, valueEnd), sequence };
+  return { value: bytes.subarray(valueStart, valueEnd), sequence, isLasting };
 }
 
 function inRange(table: Table, key: Uint8Array): boolean {

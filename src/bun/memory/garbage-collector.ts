@@ -5,7 +5,7 @@
  * itself, a node with much data would therefore keep gigabytes of garbage. These rules ignore the maps:
  *
  *   young   after `YOUNG_WORK_MS` of CPU time, so that a pause is short at any rate of requests
- *   young   after `YOUNG_CARRIED_BYTES` on the peer links, so that a transfer does not cause full ones
+ *   young   after `YOUNG_CARRIED_BYTES` on the peer links or in downloads, so that a transfer causes no full ones
  *   full    when the anonymous memory has grown (`old-garbage.ts`)
  *   full    when the node is idle, so that it gives back its last load's memory and the disk space of deleted tables
  *
@@ -36,10 +36,11 @@ export class GarbageCollector {
   /** The CPU time of the thread at the last young collection. */
   #youngWorkMs = 0;
   readonly #idle = new IdleSchedule();
+  readonly #replacesTimer = process.env["BUN_GC_TIMER_DISABLE"] === "1";
 
   private constructor() {
     setInterval(() => this.old.collectIfGrown(), OLD_CHECK_MS).unref();
-    if (process.env["BUN_GC_TIMER_DISABLE"] !== "1") return;
+    if (!this.#replacesTimer) return;
     setInterval(() => this.#collectYoung(), TICK_MS).unref();
     setInterval(() => this.#collectIfIdle(), IDLE_PERIOD_MS).unref();
   }
@@ -47,6 +48,12 @@ export class GarbageCollector {
   /** All nodes of a process share its heap, and so one collector. */
   static start(): GarbageCollector {
     return (GarbageCollector.#ofProcess ??= new GarbageCollector());
+  }
+
+  /** A download reads ten times `YOUNG_CARRIED_BYTES` in one tick, so it does not wait for the next. */
+  noteCarried(bytes: number): void {
+    carried.bytes += bytes;
+    if (this.#replacesTimer && carried.bytes >= YOUNG_CARRIED_BYTES) this.#collectYoung();
   }
 
   #collectYoung(): void {

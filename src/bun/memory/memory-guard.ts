@@ -72,6 +72,10 @@ export class MemoryGuard {
     this.#garbage.noteFreed(bytes);
   }
 
+  noteCarried(bytes: number): void {
+    GarbageCollector.start().noteCarried(bytes);
+  }
+
   hasRoomFor(bytes: number): boolean {
     const mostBytes = this.limitBytes * SHARE - bytes;
     const heldBytes = unmappedBytes() ?? 0;

@@ -26,6 +26,8 @@ export class EntryLookup {
   valueBytes: Uint8Array = EMPTY_BYTES;
   valueStart = 0;
   valueEnd = 0;
+  /** `valueBytes` come from a blob, and are never reused. */
+  isLasting = false;
   /** Set by the caller: a blob is not read, and only the length of the range counts. */
   isForSize = false;
 }

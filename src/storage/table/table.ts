@@ -284,6 +284,7 @@ export class Table {
     result.sequence = cursor.sequence;
     // Only kinds 0, 1 and 2 are ever written, and the block has passed its checksum.
     result.kind = cursor.kind as EntryKind;
+    result.isLasting = cursor.kind === BLOB_ENTRY;
     if (cursor.kind === BLOB_ENTRY) return this.followReference(blockIndex, result, probe);
     const { bytes, valueStart, valueEnd } = cursor;
     const isInCache = bytes === this.cache.slabs.ring.bytes;

@@ -98,6 +98,20 @@ const blobsOn = (disk: SimDisk): string[] =>
 const bytesOf = (disk: SimDisk, names: readonly string[]): number =>
   names.reduce((sum, name) => sum + disk.sizeOf(name), 0);
 
+test("a read says that its value lasts only if a blob has it, and then later writes leave it alone", async () => {
+  const opened = await open(new SimDisk({ seed: "blobs" }));
+  const { store } = opened;
+  await fill(opened);
+  await store.apply(new WriteBatch().put(utf8(keyOf(6)), utf8(valueOf(6))));
+  const indexes = [1, 3, 2, 6, 2];
+  const reads = indexes.map((i) => store.get(utf8(keyOf(i)))!);
+  expect(reads.map(({ isLasting }) => isLasting)).toEqual([true, false, true, false, true]);
+  await fill(opened, 0, COUNT, 1);
+  await store.compact();
+  expect(shown(opened)).toEqual(all(0, 1));
+  for (const at of [0, 2, 4]) expect(utf8Text(reads[at]!.value)).toBe(valueOf(indexes[at]!));
+});
+
 test("large values are read as they were written, through compactions and restarts", async () => {
   const disk = new SimDisk({ seed: "blobs" });
   const first = await open(disk);

@@ -37,6 +37,7 @@ export class ChunkReads {
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const { chunkBytes } = large;
     for (let index = Math.floor(start / chunkBytes); index * chunkBytes < end; index++) {
+      this.node.ports.memory?.noteCarried?.(chunkBytes);
       const bytes = await this.read(bucketName, large, index);
       const at = index * chunkBytes;
       yield bytes.subarray(Math.max(0, start - at), Math.min(bytes.length, end - at));

@@ -132,10 +132,8 @@ export class LocalData {
     if (held === undefined) return { value: undefined, durable: undefined };
     const durable = this.#store.whenDurable(held.sequence);
     if ("record" in held) return { value: encodeState(held.record), durable };
-    return {
-      value: takesView && durable === undefined ? held.value : pooledCopy(held.value),
-      durable,
-    };
+    const needsCopy = !held.isLasting && !(takesView && durable === undefined);
+    return { value: needsCopy ? pooledCopy(held.value) : held.value, durable };
   }
 
   /** This node's own statistics, for status requests. */
