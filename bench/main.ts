@@ -12,6 +12,7 @@ const SUITES: Readonly<Record<string, () => Promise<{ suite: Suite }>>> = {
   strong: () => import("./suites/strong.ts"),
   "strong-reads": () => import("./suites/strong-reads.ts"),
   ycsb: () => import("./suites/ycsb.ts"),
+  families: () => import("./suites/families.ts"),
   documents: () => import("./suites/documents.ts"),
 };
 

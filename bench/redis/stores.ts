@@ -15,10 +15,12 @@ export interface Store {
   readonly ports: readonly number[];
   /** The commands that have to follow a write. */
   readonly afterWrite: ReturnType<Call>;
+  pids(): number[];
   stop(): Promise<void>;
 }
 
 export interface HutchNodes extends Store {
+  readonly urls: readonly string[];
   restart(): Promise<void>;
   /** Writes the memtables to SSTables. */
   flush(): Promise<void>;
@@ -46,13 +48,21 @@ export async function startHutchNodes(count: number, directory: string): Promise
     for (const { hostname, port } of cluster.urls.map((url) => new URL(url)))
       await flushNode({ hostname, port: Number(port) });
   };
-  return { name: "hutch", ports, afterWrite: [], stop: () => cluster.stop(), restart, flush };
+  const pids = (): number[] => ports.map((_, index) => cluster.node(index).child.pid);
+  const stop = (): Promise<void> => cluster.stop();
+  return { name: "hutch", ports, urls: cluster.urls, afterWrite: [], pids, stop, restart, flush };
 }
 
 export async function startKvrocks(): Promise<Store> {
   const options = ["--rocksdb.write_options.sync", "yes", "--log-level", "error"];
   const server = await startRespServer(required("kvrocks"), options);
-  return { name: "Kvrocks", ports: [server.port], afterWrite: [], stop: () => server.stop() };
+  return {
+    name: "Kvrocks",
+    ports: [server.port],
+    afterWrite: [],
+    pids: () => [server.pid],
+    stop: () => server.stop(),
+  };
 }
 
 export async function startValkey(): Promise<Store> {
@@ -73,6 +83,7 @@ export async function startValkey(): Promise<Store> {
     name: "Valkey",
     ports: [primary.port],
     afterWrite: [["WAITAOF", "1", "1", "0"]],
+    pids: () => servers.map(({ pid }) => pid),
     stop: async () => void (await Promise.all(servers.map((server) => server.stop()))),
   };
 }

@@ -10,6 +10,10 @@ export function cpuSecondsOfProcess(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
 }
 
+/** Since the start, without the threads that compile, collect garbage or wait for the disk. */
+export const mainThreadMicrosOf = (pid: number): number =>
+  Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, "utf8")) / 1000;
+
 /** Resident memory without mapped files, which the processes of one executable share. */
 export const anonymousMibOf = (pid: number): number => mibIn(`/proc/${pid}/status`, "RssAnon");
 
