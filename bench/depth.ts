@@ -13,6 +13,11 @@
  *   --checkout        the version whose nodes are measured, if not this one
  *
  * It needs Linux, the right to create control groups, and free disk space of three times the largest size.
+ *
+ * The store is written directly as SSTables. Kvrocks has the same limits, and both start with an empty page cache.
+ * `crash`, `collect` and `repair` report how much of the store a node reads to start after `kill -9`, to collect 1,024
+ * expired keys and to repair 300 keys. `expiry` reports the disk space that stays in use after every key has expired,
+ * and `model` the write amplification in a model of compaction up to 1 TB.
  */
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";

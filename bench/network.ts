@@ -16,7 +16,29 @@
  *   --rounds 1             each with a new cluster; the contestants take turns
  *   --out DIR              for the logs of the nodes, and each result as JSON
  *
- * It needs root. It exits with 1 if an acknowledged write is lost, a count is given twice, or a run does not finish.
+ * The faults:
+ *
+ *   cut, far, mtu        one node is cut off from its peers, is 70 ms away, or loses the packets above 1,450 bytes
+ *   loss5, loss25        one node loses 5 or 25 % of its packets in each direction
+ *   zone-far and so on   a zone with two nodes of six has the fault
+ *   pair                 two nodes cannot reach each other
+ *   client-loss          the loss of 25 % hits the node's clients too
+ *   all-far, all-loss1   all links take 70 ms, or lose 1 %
+ *   overload, join       4,096 more callers write, or a node joins
+ *   pauses               a node stops for 200 ms of each second
+ *
+ * The faults hit IP packets, so TCP's retransmissions take part. hutch has the settings of `hutch init`, with TLS and
+ * tokens. etcd has neither, except in the headline, and its sick member is its leader.
+ *
+ * The kinds of call run together in an open loop, and etcd gets the four that it supports. Every seventh value has
+ * 4,000 bytes, and the others 100. Plain calls, including the Redis commands, are sent once over HTTPS, and avoid a
+ * sick node or zone. `hutch/client` knows all nodes, and retries.
+ *
+ * A run reports the time before the fault, its onset, and the time after the onset while the fault lasts. Latencies
+ * include failed calls. The network then heals, and the last write of each durable key is read back.
+ *
+ * It needs root and a C compiler. It exits with 1 if an acknowledged write is lost, a count is given twice, or a run
+ * does not finish.
  */
 import { mkdirSync, mkdtempSync } from "node:fs";
 import { join } from "node:path";

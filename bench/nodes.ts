@@ -12,6 +12,10 @@
  *                                   (`nodes/drill/drill.ts` has its method and its options)
  *
  * `--kinds` also prints the requests between nodes by kind.
+ *
+ * The simulated clusters have one seed, and at least ten partitions for each node. Their figures are for each node, and
+ * those of joins and restarts leave out gossip. Their idle CPU time grows with the size mostly because the nodes share
+ * one process. `scenario` runs under load, with the checkers of `hutch sim`.
  */
 import { parseArgs } from "node:util";
 import { COST_PARTS, printCosts } from "./nodes/costs.ts";

@@ -9,6 +9,9 @@
  * its cluster for all rounds.
  *
  * Last comes a closed loop with 3,000 connections to each node. As with `wrk`, a refused caller returns at once.
+ *
+ * The bench reports the rate and the p99 of the requests that succeed, unknown outcomes, the quiet client's p99 and the
+ * time to recover. The capacity is measured with fewer requests in flight, so more than 100 % of it can succeed.
  */
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";

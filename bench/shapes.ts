@@ -20,6 +20,9 @@
  * Rounds are printed as they end. A rate counts checked responses, until the last call has ended. CPU time and disk
  * writes are those of all nodes, and memory is the anonymous memory of the node that grew most, so this needs Linux.
  * The exit code is 1 if this tree fails a call of the bystander, or a caller with anything but `overloaded`.
+ *
+ * The values are JSON, of 300 bytes unless a row says otherwise. etcd keeps all its keys in one range, while a listing
+ * outside a group seeks in all 256 partitions. The bystander reads and writes another bucket 100 times a second.
  */
 import { parseArgs } from "node:util";
 import { type Contestant, EtcdContestant, HutchContestant } from "./shapes/contestants.ts";

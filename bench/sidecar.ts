@@ -9,6 +9,10 @@
  * `--scale 0.01` shrinks the bursts for a quick trial, and
  * `--protocols https` leaves out those over HTTP.
  * `--other` adds reads without a bound, beside the nodes of another checkout.
+ *
+ * `hot` reads one key of about 100 bytes with a bound of 1 s, from four nodes. It compares the client with `bun:sqlite`
+ * and `JSON.parse`, and HTTP reads at a non-replica with bare Hono. `calls` compares the CPU time of a call without a
+ * bound, which is mostly that of `fetch`, with ioredis, on Bun and on Node.
  */
 import { Database } from "bun:sqlite";
 import { join } from "node:path";

@@ -20,6 +20,16 @@
  *   --from FILE         reports saved results instead of measuring
  *   --chart FILE        draws memory and p99 over time as an SVG
  *
+ * The workloads:
+ *
+ *   single        one node gets five reads for each write, on uniform keys with values of 1 KB. Its writes store the
+ *                 same value again, so it cannot detect a lost write.
+ *   cluster       three nodes get the same mix
+ *   application   mixed calls through `hutch/client` and ioredis. It reads all writes back, and checks that its
+ *                 watchers miss nothing.
+ *
+ * A latency counts from when its request was due, and the percentiles cover all requests after the warm-up.
+ *
  * The load never pauses, because an idle Bun process collects its garbage. Every run starts on a fresh copy of the data
  * with a warm page cache, and locks its data files there if `ulimit -l` allows that. `soak/plan.ts` has the workloads.
  * A warm-up shorter than the default can fail the check of memory, because the memtables are still filling.
@@ -29,7 +39,7 @@
  *
  * Kvrocks (RocksDB) has zstd, synced writes and a block cache of 128 MiB.
  *
- * The bench needs Linux. `bench/README.md` has the results.
+ * The bench needs Linux.
  */
 import { chartOf } from "./soak/chart.ts";
 import { prepareContestants } from "./soak/contestants.ts";

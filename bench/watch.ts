@@ -14,6 +14,10 @@
  * Each watcher has its own connection and receives values. In the first four rows it also has its own prefix. Each
  * round starts new clusters, one at a time. The bench fails if a watch ends or any call fails, and, except in `hot`,
  * if a watcher misses a change.
+ *
+ * After a write, its event needs a poll and a quorum read. The nodes also send each watcher a marker every second,
+ * which delays events and causes the idle load. The memory includes the garbage from opening the watches. A node serves
+ * little else while it accepts a burst of connections, so reads can time out then if another program takes a core.
  */
 import { parseArgs } from "node:util";
 import { HAS_ETCD, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";

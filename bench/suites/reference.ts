@@ -5,6 +5,8 @@
  *   warm        PUTs and GETs of 100 bytes in a closed loop, with the servers' CPU time
  *   reference   keys of 64 bytes, values of 1 KB and five reads for each write: the highest open-loop rate at which
  *               the p99 of the reads and of the writes stays below 10 ms for `--hold` seconds
+ *
+ * The nodes have 20,000 keys and no TLS. NATS KV does not sync a write, and reads one replica.
  */
 import { Prng } from "../../src/base/prng.ts";
 import { uniform } from "../../src/load/key-choice.ts";

@@ -3,6 +3,9 @@
  *
  * Both give each key one order. Writes, reads, names that are new, and 16 clients that swap the value of one key; then how long it takes until the keys of a killed
  * leader are written again. The same load goes to one and then to the other, each first in every other round. Strong keys are also set beside QUORUM of the same nodes.
+ *
+ * The nodes have 10,000 keys and 64 connections. After a leader is killed, each attempt may take one second, so longer
+ * times are rounded up to whole seconds.
  */
 import { Prng } from "../../src/base/prng.ts";
 import { type KeyChoice, uniform } from "../../src/load/key-choice.ts";
