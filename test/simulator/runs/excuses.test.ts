@@ -1,4 +1,33 @@
-/** The limits of what a run may lose (docs/simulator.md). Each wrong result here lies just outside an excuse. */
+/**
+ * The limits of what a run may lose. Each wrong result here lies just outside an excuse.
+ *
+ * docs/simulator.md has the cases for the history of ordinary keys. The other checkers accept these:
+ *
+ * - A write, a touch or a delete is lost. A disk was damaged or rolled back since the write, and another disk was lost
+ *   before the first was healed. A disk is healed when its node serves without a lost range, and the versions that it
+ *   lost are back.
+ * - A quorum read, a backup or a deletion misses a write. A disk was rolled back since the write, and its node could
+ *   not notice. A CRDT may then lack a change too.
+ * - A strong key is not linearizable. Only after one of these two events.
+ * - A deleted key is there. Its write may lack a write id, or its bucket is not the one that most workloads share. In
+ *   addition, a process ended during that write, or that write took 50 ms or more within 7 s of a fault or a change. A
+ *   second coordinator may then have stored it again. In the workload `keys`, the key must then show its tombstone as a
+ *   sibling, and be absent for Redis if that is the newest.
+ * - The key of a sole writer has siblings. One of its writes had an unknown outcome, two nodes were impaired, or the
+ *   network had a fault. Or a blind put at a steady first replica has missed the value of another coordinator. Runs
+ *   with an older member or fewer than three replicas are not judged.
+ * - A Redis set or hash lacks a member. Its bucket is ordinary by choice, and another command on its key ran at the
+ *   same time, while the nodes disagreed about who is up. The return of a restarted node is no such case, unless a
+ *   member has failed to confirm it.
+ * - A repeated `PATCH` counts twice. A disk was lost since its first attempt. Or, between its attempts, the layout
+ *   changed beside a fault. A crash beside a second fault is an excuse only if the retries have `X-Attempt: first`, or
+ *   with `fsync=os`. At a sloppy quorum with fallback nodes, a network fault or two impaired nodes are enough.
+ * - The read of a large value fails. There was a fault or a change in the last 7 s, or a second disk was lost. Or the
+ *   node's join still waits, so that it fails `/readyz`.
+ * - A cache returns a replaced value. There was a fault or a change in the last 12 s. Or the network had a fault during
+ *   the later write, and a process ended before that had healed. Or the client sent the later write to a running node
+ *   after its removal with `--force`.
+ */
 import { describe, expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Heard } from "../../../src/simulator/clients.ts";
