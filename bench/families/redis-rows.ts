@@ -26,12 +26,12 @@ const FAMILIES: Readonly<Record<string, Family>> = {
   },
   hash: {
     fill: (members) => ["HSET", "K", ...members.flatMap((name, at) => [name, `${at}`])],
-    reads: ["HGET K M", "HMGET K M M M", "HLEN K", "HGETALL K", "HKEYS K", "HSCAN K 0 COUNT 20"],
+    reads: ["HGET K M", "HMGET K M M M", "HLEN K", "HGETALL K", "HKEYS K", "HSCAN K 0 COUNT 10000"],
     writes: ["HSET K M N", "HINCRBY K M 1", "HSET K new 1, HDEL K new"],
   },
   set: {
     fill: (members) => ["SADD", "K", ...members],
-    reads: ["SISMEMBER K M", "SCARD K", "SMEMBERS K", "SRANDMEMBER K", "SSCAN K 0 COUNT 20"],
+    reads: ["SISMEMBER K M", "SCARD K", "SMEMBERS K", "SRANDMEMBER K", "SSCAN K 0 COUNT 10000"],
     writes: ["SADD K new, SREM K new", "SADD K N, SPOP K"],
   },
   list: {
@@ -48,7 +48,7 @@ const FAMILIES: Readonly<Record<string, Family>> = {
     fill: (members) => ["ZADD", "K", ...members.flatMap((name, at) => [`${at}`, name])],
     reads: [
       ...["ZSCORE K M", "ZRANK K M", "ZCOUNT K 3 9", "ZREVRANGE K 0 9 WITHSCORES"],
-      ...["ZRANGEBYSCORE K 3 9", "ZRANGE K 0 -1", "ZSCAN K 0 COUNT 20"],
+      ...["ZRANGEBYSCORE K 3 9", "ZRANGE K 0 -1", "ZSCAN K 0 COUNT 10000"],
     ],
     writes: [
       ...["ZINCRBY K 1 M", "ZADD K -1 new, ZREM K new", "ZADD K -1 new, ZPOPMIN K"],

@@ -31,7 +31,7 @@ const retry = fc.record({
 const question: fc.Arbitrary<message.StrongQuestion> = fc.oneof(
   fc.record({ kind: fc.constant("promise" as const), term: whole, internalKey: bytes }),
   fc.record({ kind: fc.constant("accept" as const), internalKey: bytes, record: bytes }),
-  fc.record({ kind: fc.constant("look" as const), internalKey: bytes, knownDigest: bytes }),
+  fc.record({ kind: fc.constant("look" as const), internalKey: bytes, knownVersion: bytes }),
   fc.record({
     kind: fc.constant("settle" as const),
     isPassedOn: fc.boolean(),

@@ -97,7 +97,7 @@ class Scene {
 
   copyAt(node: number): Dotted {
     const { internalKey } = this;
-    const question = { kind: "look", internalKey, knownDigest: new Uint8Array() } as const;
+    const question = { kind: "look", internalKey, knownVersion: new Uint8Array() } as const;
     return decodeSingle(this.ask(node === 0 ? 1 : 0, node, question).record!)!;
   }
 

@@ -327,7 +327,7 @@ describe("peer server: requests", () => {
     const large = { ...absent, state: "present", record: new Uint8Array(LINK_REPLY_BYTES_MAX / 8) };
     const running = Promise.withResolvers();
     pair.handle = () => running.promise;
-    const look = strong({ kind: "look", internalKey: utf8("k"), knownDigest: utf8("") });
+    const look = strong({ kind: "look", internalKey: utf8("k"), knownVersion: utf8("") });
     peer.ask([...Array(8).fill(read), ...WRITES, look, read]);
     await settle();
     running.resolve(large);

@@ -15,7 +15,6 @@ import { type Dotted, ONE_VALUE, decodeSingle, encodeSingle } from "../../../cau
 import { entryOf } from "../../../causality/siblings.ts";
 import { clusterWideNode, groupOf, termOf } from "../../../causality/timeline.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import { stateDigest } from "../../../kernels/kernels.ts";
 import { type StoreRead, WriteBatch, type WritePurpose } from "../../../storage/store.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
@@ -24,7 +23,7 @@ import { notOwner } from "../../local/replica/replica-rules.ts";
 import { asCorruption, decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { SharedBatch, SharedBatches } from "../../local/replica/shared-batch.ts";
 import type { Promised } from "../../local/replica/terms.ts";
-import { type DurableReply, type ReplicaReply } from "./strong-messages.ts";
+import { type DurableReply, type ReplicaReply, versionNameOf } from "./strong-messages.ts";
 
 /** The usual size of a record without its value. */
 const HEAD_BYTES = 128;
@@ -240,7 +239,7 @@ export class StrongCopy {
   show(place: KeyPlace, takesView: boolean = false): ShownCopy {
     this.expectWord(place);
     const stored = this.node.data.replica.read(place);
-    const value = stored && (takesView ? stored.value : pooledCopy(stored.value));
+    const value = stored && (takesView || stored.isLasting ? stored.value : pooledCopy(stored.value));
     const single = value && this.versionIn(place, value);
     const encoded = value?.[0] === ONE_VALUE ? value : undefined;
     const word = this.word(place, single, true, encoded);
@@ -248,13 +247,12 @@ export class StrongCopy {
   }
 
   /** `show` for another node. A version that is on disk is returned as a view, which must be encoded at once. */
-  look(place: KeyPlace, knownDigest: Uint8Array): ReplicaReply | Promise<ReplicaReply> {
-    const { word, durable } = this.show(place, true);
-    const { record } = word;
+  look(place: KeyPlace, knownVersion: Uint8Array): ReplicaReply | Promise<ReplicaReply> {
+    const { word, durable, single } = this.show(place, true);
     const isSame =
-      record !== undefined &&
-      knownDigest.length > 0 &&
-      equalBytes(knownDigest, stateDigest(record));
+      single !== undefined &&
+      knownVersion.length > 0 &&
+      equalBytes(knownVersion, versionNameOf(single));
     const reply = isSame ? { ...word, isSame, record: undefined } : word;
     if (durable === undefined) return reply;
     const kept = { ...reply, record: reply.record && pooledCopy(reply.record) };

@@ -223,13 +223,13 @@ export class StrongKeys implements KeyProtocol {
     }
   }
 
-  #look({ question: { internalKey, knownDigest }, waiter }: PeerLook): void {
+  #look({ question: { internalKey, knownVersion }, waiter }: PeerLook): void {
     const { copies } = this;
     try {
       const place = this.node.buckets.locate(internalKey);
       const fetching = copies.whenCached(place);
-      if (fetching === undefined) settle(waiter, copies.look(place, knownDigest));
-      else detour(fetching, waiter, () => settle(waiter, copies.look(place, knownDigest)));
+      if (fetching === undefined) settle(waiter, copies.look(place, knownVersion));
+      else detour(fetching, waiter, () => settle(waiter, copies.look(place, knownVersion)));
     } catch (thrown) {
       waiter.reject(thrown);
     }

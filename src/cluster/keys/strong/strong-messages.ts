@@ -11,15 +11,16 @@
  * The requests of every read and write, and their replies, have hand-written codecs. The others are tables.
  *
  *   accept   u8 1 | u8 2 | internal key bytes | record bytes
- *   look     u8 1 | u8 3 | internal key bytes | known digest bytes
+ *   look     u8 1 | u8 3 | internal key bytes | known version bytes
  *   reply    yes u8 | term varint | node 8 | vouches u8 | same u8 | has a record u8 | record bytes, if it has one
  */
 import { pooledBytes } from "../../../base/collections/byte-pool.ts";
 import type { ByteReader } from "../../../base/encoding/byte-reader.ts";
 import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
-import { hex } from "../../../base/bytes.ts";
+import { hex, utf8 } from "../../../base/bytes.ts";
 import { readBoolean, writeNodeId } from "../../../base/encoding/message-fields.ts";
 import { readNode } from "../../../causality/actor.ts";
+import type { Dotted } from "../../../causality/record.ts";
 import {
   KEY_DIGEST_BYTES,
   LONG_ANSWERS_BYTES_MAX,
@@ -74,8 +75,11 @@ const RARE_QUESTION = variants(
 
 export type StrongQuestion =
   | { readonly kind: "accept"; readonly internalKey: Uint8Array; readonly record: Uint8Array }
-  | { readonly kind: "look"; readonly internalKey: Uint8Array; readonly knownDigest: Uint8Array }
+  | { readonly kind: "look"; readonly internalKey: Uint8Array; readonly knownVersion: Uint8Array }
   | ValueOf<typeof RARE_QUESTION>;
+
+/** Names a version in `look`. Its counter suffices, because only one leader assigns the counters of a term. */
+export const versionNameOf = ({ counter }: Dotted): Uint8Array => utf8(counter.toString(36));
 
 export const STRONG_QUESTION: Message<StrongQuestion> = pooledMessage(
   { bytesMin: 1, write: writeQuestion, read: readQuestion },
@@ -92,7 +96,7 @@ function writeQuestion(writer: ByteWriter, question: StrongQuestion): void {
     case "look":
       writer.u8(CODES.look);
       writer.bytes(question.internalKey);
-      return writer.bytes(question.knownDigest);
+      return writer.bytes(question.knownVersion);
     default:
       return RARE_QUESTION.write(writer, question);
   }
@@ -103,7 +107,7 @@ function readQuestion(reader: ByteReader): StrongQuestion {
     case CODES.accept:
       return { kind: "accept", internalKey: reader.view(), record: reader.view() };
     case CODES.look:
-      return { kind: "look", internalKey: reader.view(), knownDigest: reader.view() };
+      return { kind: "look", internalKey: reader.view(), knownVersion: reader.view() };
     default:
       reader.offset--; // the table reads the code itself
       return RARE_QUESTION.read(reader);

@@ -3,7 +3,7 @@
  * promised a later term. If they differ, or the value has expired by this node's clock, the leader confirms the state.
  */
 import { type Waiter, promised, settle } from "../../../base/concurrency/waiter.ts";
-import { equalBytes } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
 import { attempt, HutchError } from "../../../base/errors.ts";
 import { hasExpired } from "../../../causality/expired.ts";
 import type { Dotted } from "../../../causality/record.ts";
@@ -11,7 +11,7 @@ import type { NodeId } from "../../../gossip/member.ts";
 import { type OwnerSets, type Told, agreedOn, isMajority } from "../../../quorum/agreement.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { knownDigestOf } from "../request/known-digest.ts";
+import { isDigested } from "../request/known-digest.ts";
 import type { StrongOwners } from "./owners.ts";
 import { type Tally, ROUND_MS_MAX, Round } from "./round.ts";
 import { type Leader, holdersOf } from "./leader.ts";
@@ -23,6 +23,7 @@ import {
   type StrongQuestion,
   REPLICA_REPLY,
   STRONG_QUESTION,
+  versionNameOf,
 } from "./strong-messages.ts";
 
 interface Shown extends Told {
@@ -243,5 +244,7 @@ function shownHere(
 }
 
 function lookAt({ internalKey }: KeyPlace, own: ShownCopy | undefined): StrongQuestion {
-  return { kind: "look", internalKey, knownDigest: knownDigestOf(own?.word.record) };
+  // A short record is simply sent.
+  const known = isDigested(own?.word.record) ? own.single : undefined;
+  return { kind: "look", internalKey, knownVersion: known ? versionNameOf(known) : EMPTY_BYTES };
 }
