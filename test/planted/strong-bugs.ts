@@ -21,6 +21,22 @@ export const STRONG: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "versions-share-a-name",
+    what: "A replica takes its long version for the one that the reader has.",
+    foundBy: "strong scenarios",
+    edits: [
+      { file: COPY, find: "equalBytes(knownVersion, versionNameOf(single))", replace: "true" },
+    ],
+  },
+  {
+    name: "versions-share-a-copy",
+    what: "Readers of a long strong value get the copy of an earlier version.",
+    foundBy: "strong scenarios",
+    edits: [
+      { file: COPY, find: "${sequence}/${this.versionIn(place, value)?.counter}/", replace: "" },
+    ],
+  },
+  {
     name: "accept-before-sync",
     what: "An owner says that it has a version before that is on disk.",
     foundBy: "strong scenarios",

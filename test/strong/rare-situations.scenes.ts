@@ -6,7 +6,7 @@ import { CorruptionError } from "../../src/base/errors.ts";
 import { type Dotted, decodeSingle } from "../../src/causality/record.ts";
 import { RETRIES_MIN, groupOf, termOf } from "../../src/causality/timeline.ts";
 import { ROUND_MS_MAX } from "../../src/cluster/keys/strong/round.ts";
-import { encodedSingle } from "../../src/cluster/keys/strong/strong-copy.ts";
+import { StrongCopy, encodedSingle } from "../../src/cluster/keys/strong/strong-copy.ts";
 import {
   type ReplicaReply,
   type StrongQuestion,
@@ -127,6 +127,28 @@ function besideHungLeader(name: string, init: RequestInit, wanted: number): stri
 }
 
 const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
+  "a long value is read from the majority that has its newest version": (name) => {
+    const scene = new Scene(name);
+    const { cluster, leader, others, internalKey } = scene;
+    const long = (version: number): string => `${version}`.padEnd(20_000, "-");
+    const lacking = (version: number): string => {
+      const node = cluster.present.find((each) => scene.get(each) !== long(version));
+      return node === undefined ? "" : `node ${node} does not return version ${version}`;
+    };
+    // The first versions of a key in a memtable go to a blob, and the third stays there.
+    for (const version of [1, 2, 3]) scene.put(leader, long(version));
+    cluster.world.run(SYNC_MS);
+    const before = lacking(3);
+    const copies = new StrongCopy(cluster.clusterOf(others[0]).local);
+    const shown = (): Dotted => copies.show(scene.addressOf("key")).single!;
+    if (shown().payload.value.buffer !== shown().payload.value.buffer) return "each read copies it";
+    const held = shown();
+    const payload = { ...held.payload, value: new TextEncoder().encode(long(4)) };
+    const record = encodedSingle({ ...held, counter: held.counter + 1, payload });
+    for (const owner of others) scene.ask(leader, owner, { kind: "accept", internalKey, record });
+    if (shown().counter === held.counter) return "a replica shows its copy of version 3";
+    return before || lacking(4);
+  },
   "a write waits only once for a leader that hangs": (name) =>
     besideHungLeader(
       name,

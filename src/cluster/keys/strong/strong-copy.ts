@@ -8,7 +8,8 @@
 import { assert } from "../../../base/assert.ts";
 import { pooledBytes, pooledCopy } from "../../../base/collections/byte-pool.ts";
 import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
-import { equalBytes } from "../../../base/bytes.ts";
+import { SecondChanceCache } from "../../../base/collections/second-chance.ts";
+import { equalBytes, hex } from "../../../base/bytes.ts";
 import { CorruptionError, HutchError, attempt } from "../../../base/errors.ts";
 import { type Actor, joinActor } from "../../../causality/actor.ts";
 import { type Dotted, ONE_VALUE, decodeSingle, encodeSingle } from "../../../causality/record.ts";
@@ -27,6 +28,10 @@ import { type DurableReply, type ReplicaReply, versionNameOf } from "./strong-me
 
 /** The usual size of a record without its value. */
 const HEAD_BYTES = 128;
+/** A shorter record costs less to copy than to look up. */
+const SHARED_BYTES_MIN = 16 * 1024;
+/** Of all shared copies together. */
+const SHARED_BYTES_MAX = 2 * 1024 * 1024;
 
 /** The state of a key at this replica. */
 export interface Copy {
@@ -48,6 +53,7 @@ export class StrongCopy {
   private readonly timeline: string;
   /** By group, so at most one entry for each partition and replication factor. */
   private readonly actors = new Map<number, Actor>();
+  readonly #shared = new SecondChanceCache<string, Uint8Array>(SHARED_BYTES_MAX);
 
   constructor(node: LocalNode) {
     this.node = node;
@@ -239,11 +245,24 @@ export class StrongCopy {
   show(place: KeyPlace, takesView: boolean = false): ShownCopy {
     this.expectWord(place);
     const stored = this.node.data.replica.read(place);
-    const value = stored && (takesView || stored.isLasting ? stored.value : pooledCopy(stored.value));
+    const value = stored && (takesView ? stored.value : this.#lasting(place, stored));
     const single = value && this.versionIn(place, value);
     const encoded = value?.[0] === ONE_VALUE ? value : undefined;
     const word = this.word(place, single, true, encoded);
     return { word, durable: stored && this.node.store.whenDurable(stored.sequence), single };
+  }
+
+  /** A long record that changes often lies in the memtable. Its readers share one copy of each version. */
+  #lasting(place: KeyPlace, { value, sequence, isLasting }: StoreRead): Uint8Array {
+    if (isLasting) return value;
+    if (value.length < SHARED_BYTES_MIN || value.length > SHARED_BYTES_MAX)
+      return pooledCopy(value);
+    const name = `${sequence}/${this.versionIn(place, value)?.counter}/${hex(place.internalKey)}`;
+    const shared = this.#shared.get(name);
+    if (shared !== undefined) return shared;
+    const copy = value.slice();
+    this.#shared.set(name, copy, copy.length);
+    return copy;
   }
 
   /** `show` for another node. A version that is on disk is returned as a view, which must be encoded at once. */
