@@ -135,8 +135,8 @@ const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
       const node = cluster.present.find((each) => scene.get(each) !== long(version));
       return node === undefined ? "" : `node ${node} does not return version ${version}`;
     };
-    // The first versions of a key in a memtable go to a blob, and the third stays there.
-    for (const version of [1, 2, 3]) scene.put(leader, long(version));
+    // The first versions of a key in a memtable go to a blob, and later ones stay there.
+    for (const version of [0, 0, 0, 1, 2, 3]) scene.put(leader, long(version));
     cluster.world.run(SYNC_MS);
     const before = lacking(3);
     const copies = new StrongCopy(cluster.clusterOf(others[0]).local);
