@@ -164,7 +164,7 @@ function runCommands(random: Prng, kind: (typeof KINDS)[number]): number {
     }
     const [quick, whole] = bothWays(commands, stored);
     // A member that is removed and added again may keep its place.
-    const isRemoval = drawn.some(([name]) => /DEL|REM/.test(name));
+    const isRemoval = drawn.some(([name]) => /DEL|REM|ZPOP/i.test(name));
     if (isRemoval) expectEqual(entryOf(quick), entryOf(whole));
     else expectEqual(quick, whole);
     stored = quick !== undefined && quick.bytes.length > full.bytes.length - 50 ? quick : full;
@@ -229,6 +229,10 @@ function drawCommand(random: Prng, kind: (typeof KINDS)[number]): string[] {
         ["ZADD", ...options, ...many.flatMap((member, at) => [at === 0 ? text : `${at}`, member])],
         ["ZINCRBY", text, name],
         ["ZSCORE", name],
+        [
+          random.pick(["ZPOPMIN", "zpopmax"]),
+          ...random.pick([[], ["2"], ["9"], [index()], [text]]),
+        ],
         [random.pick(["ZMSCORE", "ZREM"]), ...many],
       ],
       set: [

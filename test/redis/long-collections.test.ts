@@ -150,6 +150,35 @@ test.each([
   expect(coded).toBeLessThan(stored.bytes.length / 8);
 });
 
+test.each([
+  ["ZPOPMIN", '"b":-1,"c":"-inf","a:":-1e+30', ["c", "a:", "b"]],
+  ["ZPOPMAX", '"b":1e+30,"c":"inf","a":1e+30', ["c", "b", "a"]],
+  ["ZPOPMIN", '"a":-4,"b":-3,"c":-2,"d":-1,"a":50,"b":50,"c":50,"d":50', ["m0", "m1", "m2"]],
+])("%s takes the end of a long sorted set with %s", (pop, members, expected) => {
+  const { contentType } = storedAs("zset", new Map());
+  const bytes = new TextEncoder().encode(`{${times(9000, (at) => `"m${at}":${at}`)},${members}}`);
+  const work = watchWork();
+  const call = { key: "k", commands: [[pop, "k", "3"]], others: [] };
+  const { result } = runCall(call, { bytes, contentType, expiresAtMs: 0 }, SETTING);
+  // A text that has a name twice is decoded whole.
+  expect(work().coded < 1000).toBe(!members.includes("50"));
+  const names = JSON.stringify(decodeOutcome(result).replies).match(/(?<=\[")[^"]+/g);
+  expect(names).toEqual(expected);
+});
+
+test("random members of a cached set are picked without listing it again", () => {
+  const { client } = startWith({ strong: true }, 1);
+  const members = addresses(500);
+  client.ask(["SADD", "k", ...members], "SRANDMEMBER k");
+  client.ask("SRANDMEMBER k");
+  const keys = spyOn(Set.prototype, "keys");
+  const [all] = client.ask("SRANDMEMBER k 600");
+  expect(keys.mock.contexts.filter(({ size }) => size === members.length)).toEqual([]);
+  expect(all.toSorted()).toEqual(members.toSorted());
+  client.ask(["SREM", "k", ...members.slice(1)]);
+  expect(client.ask("SRANDMEMBER k")).toEqual([members[0]]);
+});
+
 test("a thousand pushes to a long list run in one turn", () => {
   const commands = times(1000, (at) => ["LPUSH", "k", `${at}`]);
   const stored = storedAs("list", addresses(10_000));

@@ -30,8 +30,9 @@ class Scene {
   readonly others: readonly [number, number];
   readonly first: ReturnType<SimCluster["request"]>;
 
-  constructor(name: string) {
-    const cluster = new SimCluster(name, { nodes: 3, flags: { repairIntervalMs: "1h" } }).form();
+  constructor(name: string, more = {}) {
+    const flags = { repairIntervalMs: "1h", ...more };
+    const cluster = new SimCluster(name, { nodes: 3, flags }).form();
     this.cluster = cluster;
     cluster.request(0, "/v1/buckets/s", { method: "PUT", body: `{"strong":true}` });
     this.first = this.put(0, "one");
@@ -128,15 +129,14 @@ function besideHungLeader(name: string, init: RequestInit, wanted: number): stri
 
 const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
   "a long value is read from the majority that has its newest version": (name) => {
-    const scene = new Scene(name);
+    const scene = new Scene(name, { blobValueBytes: "1MiB", memtableBytes: "4MiB" });
     const { cluster, leader, others, internalKey } = scene;
     const long = (version: number): string => `${version}`.padEnd(20_000, "-");
     const lacking = (version: number): string => {
       const node = cluster.present.find((each) => scene.get(each) !== long(version));
       return node === undefined ? "" : `node ${node} does not return version ${version}`;
     };
-    // The first versions of a key in a memtable go to a blob, and later ones stay there.
-    for (const version of [0, 0, 0, 1, 2, 3]) scene.put(leader, long(version));
+    scene.put(leader, long(3));
     cluster.world.run(SYNC_MS);
     const before = lacking(3);
     const copies = new StrongCopy(cluster.clusterOf(others[0]).local);

@@ -3,6 +3,7 @@ import type { Prng } from "../../base/prng.ts";
 import { type Command, MANY, reads, writes } from "./command.ts";
 import { matcherOf } from "../glob.ts";
 import { CommandError, type Reply, Rows, Score } from "../reply.ts";
+import { namesOf } from "../values/member-names.ts";
 import type { ValueOf } from "../values/typed-value.ts";
 import type { Room } from "../limits/room.ts";
 import { SYNTAX_ERROR, type Words } from "../words.ts";
@@ -55,7 +56,7 @@ export function picks(name: string, kind: Kind, option?: string): Command {
   return reads(name, 1, option === undefined ? 2 : 3, (room, words) => {
     if (words.length === 3 && words.upper(2) !== option) throw new CommandError(SYNTAX_ERROR);
     const value = room.value(words.text(0), kind);
-    const members = value === undefined ? [] : [...value.items.keys()];
+    const members = value === undefined ? [] : namesOf(value.items);
     if (words.length === 1) return picked(members, 1, room.chance)[0] ?? null;
     const count = words.integer(1);
     if (count < 0) room.meter.pay(PICK_WORK * Math.min(-count, REPEATED_MAX));
@@ -77,11 +78,12 @@ export function picked<Item>(items: readonly Item[], count: number, chance: Prng
     if (-count > REPEATED_MAX) throw new CommandError("ERR value is out of range");
     return Array.from({ length: -count }, () => items[chance.below(items.length)]!);
   }
-  const left = [...items];
-  const found = Math.min(count, left.length);
-  for (let i = 0; i < found; i++) {
-    const at = i + chance.below(left.length - i);
-    [left[i], left[at]] = [left[at]!, left[i]!];
-  }
-  return left.slice(0, found);
+  // A Fisher-Yates shuffle that notes its swaps, instead of copying all items.
+  const swapped = new Map<number, number>();
+  return Array.from({ length: Math.min(count, items.length) }, (_, first) => {
+    const at = first + chance.below(items.length - first);
+    const index = swapped.get(at) ?? at;
+    swapped.set(at, swapped.get(first) ?? first);
+    return items[index]!;
+  });
 }

@@ -10,6 +10,7 @@ import { SecondChanceCache } from "../../base/collections/second-chance.ts";
 import type { Entry } from "../limits/room.ts";
 import { type Commands, excerptOf, namesIn } from "./excerpt.ts";
 import { IndexedText } from "./indexed-text.ts";
+import { keepNamesOf } from "./member-names.ts";
 import { keepOrderOf, withScores } from "./sorted-set.ts";
 import { type StoredEntry, entryOf } from "./stored-entry.ts";
 import { decodeValue, kindOf } from "./typed-value.ts";
@@ -109,6 +110,7 @@ export class DecodedCollections {
     const { value } = entry;
     if (value.kind === "string") return entry;
     if (value.kind === "zset") keepOrderOf(value.items);
+    if (value.kind !== "list") keepNamesOf(value.items);
     // A set that is read again after a change will probably change again.
     const isChanging = value.kind === "zset" && this.#cache.get(name) !== undefined;
     const indexed = isChanging ? IndexedText.of("zset", stored.bytes) : undefined;

@@ -30,7 +30,9 @@ const members: NamesOf = (words) => words.filter((_, at) => (words.length - at) 
 const each = (commands: string, namesOf: NamesOf): [string, NamesOf][] =>
   commands.split(" ").map((command) => [command, namesOf]);
 
-/** The commands that see only the members that they name after the key, or only the items at some indexes. */
+const SORTED_POPS = ["ZPOPMIN", "ZPOPMAX"];
+
+/** The commands that see only the members that they name after the key, those at the ends, or at some indexes. */
 const NAMES_OF = new Map<string, NamesOf>([
   ...each("HGET HEXISTS HSTRLEN HSETNX HINCRBY HINCRBYFLOAT SISMEMBER ZSCORE", first),
   ...each("HMGET HDEL SADD SREM SMISMEMBER ZREM ZMSCORE", all),
@@ -39,6 +41,7 @@ const NAMES_OF = new Map<string, NamesOf>([
   ...each("ZINCRBY", last),
   ...each("LPUSH LPUSHX RPUSH RPUSHX LPOP RPOP LTRIM LSET LLEN LINDEX LRANGE", none),
   ...each("EXPIRE PEXPIRE", none),
+  ...each(SORTED_POPS.join(" "), none),
 ]);
 
 /** The last text of each key. It is compared before it is used, so one cache serves all buckets. */
@@ -61,7 +64,40 @@ export function excerptFor(call: Call, stored: StoredEntry | undefined): Excerpt
   const kept = INDEXED.get(call.key);
   const isKept = kept?.kind === kind && kept.isOf(stored.bytes);
   const indexed = isKept ? kept : IndexedText.of(kind, stored.bytes);
-  return indexed && excerptOf(keep(call.key, indexed), stored, names);
+  if (indexed === undefined) return undefined;
+  const popCount = kind === "zset" ? popCountOf(call.commands) : 0;
+  const seen = popCount === 0 ? names : withEnds(indexed, names, popCount);
+  return seen && excerptOf(keep(call.key, indexed), stored, seen);
+}
+
+/** At most so many members are popped. A count that the command will refuse may give any number. */
+function popCountOf(commands: Commands): number {
+  let sum = 0;
+  for (const [name = "", , count = "1"] of commands.flatMap(commandsIn))
+    if (SORTED_POPS.includes(name.toUpperCase())) sum += Math.abs(Math.trunc(Number(count))) || 0;
+  return sum;
+}
+
+/**
+ * Adds the members of a sorted set that pops can reach. Each end gets more members than the call can take or move, so
+ * one of them always stays before all that are left out.
+ */
+function withEnds(
+  indexed: IndexedText,
+  names: ReadonlySet<string>,
+  popCount: number,
+): ReadonlySet<string> | undefined {
+  const [depth, length] = [popCount + names.size, indexed.memberCount];
+  if (depth >= Math.min(length, NAMES_MAX)) return undefined;
+  const scores = new Float64Array(length).map((_, index) => indexed.scoreAt(index));
+  const ordered = scores.toSorted();
+  const [low, high] = [ordered[depth]!, ordered[length - 1 - depth]!];
+  const ends = new Set<string>();
+  for (let index = 0; index < length; index++)
+    if (scores[index]! <= low || scores[index]! >= high)
+      if (ends.add(indexed.nameAt(index)).size > NAMES_MAX) return undefined;
+  // Of a name that the text has twice, only the last score counts.
+  return indexed.indexesOf(ends).length > ends.size ? undefined : ends.union(names);
 }
 
 /** The entry to store after a call. `undefined` if the call has removed the collection, and then made another one. */

@@ -30,7 +30,7 @@ const CHANGES_MAX = 256;
 const STRIDES = [4096, 256, 16, 1];
 /** A hundred names share their hashes with one in forty of the other members. */
 const HASH_BITS = 12;
-const [QUOTE, COMMA, BACKSLASH] = [0x22, 0x2c, 0x5c];
+const [QUOTE, COMMA, MINUS, COLON, BACKSLASH] = [0x22, 0x2c, 0x2d, 0x3a, 0x5c];
 
 /** A part of the next version: the text of one member, or members of this version. */
 export type Piece = string | Run;
@@ -89,6 +89,14 @@ export class IndexedText {
     let at = start + 1;
     for (let code; (code = json[at++]) !== QUOTE;) if (code === BACKSLASH) at++;
     return byteText(json, start, at);
+  }
+
+  /** Of a sorted set. A score has no colon, and only an infinite one has quotes. */
+  scoreAt(index: number): number {
+    const end = this.#starts[index + 1]! - 1;
+    const start = this.json.lastIndexOf(COLON, end) + 1;
+    if (this.json[start] !== QUOTE) return Number(byteText(this.json, start, end));
+    return this.json[start + 1] === MINUS ? -Infinity : Infinity;
   }
 
   #textOf({ from, to }: Run): Uint8Array {
