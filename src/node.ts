@@ -351,7 +351,9 @@ async function closeNode(
   const isClean =
     (await store.close()) && data.replica.name.mayOutlive && !data.state.owesComparison;
   // Workers that are in the middle of a compaction end with the process.
-  await Promise.race([ports.workers.close(), ports.clock.sleep(WORKERS_WAIT_MS)]);
+  const waited = Promise.withResolvers<void>();
+  const timer = ports.clock.after(WORKERS_WAIT_MS, waited.resolve);
+  await Promise.race([ports.workers.close(), waited.promise]).finally(() => timer.cancel());
   await alive.stop(isClean);
   if (isClean) directory.closeClean(claims);
   else directory.release();
