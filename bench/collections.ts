@@ -1,20 +1,19 @@
 /**
  * Redis commands on large collections: bun bench/collections.ts [--base COMMIT] [--only LPUSH] [--rounds 5] [--seconds 5]
  *
- * One node with default settings gets calls from one connection, one after the other. The bucket is strong, and takes
+ * One node gets calls from one connection, one after the other. The bucket is strong, and takes
  * values of 16 MiB. A figure is the node's CPU time for one call, of all its threads, as the median of the rounds. Each
  * round starts from a freshly filled key, and ends after `--seconds`, or before the collection has grown by a fifth.
  * One round before them warms the compiler up. With `--base` a node of that version runs in turns with this one, and
  * a share is the median of the rounds' shares. `--only` selects the rows whose names contain the text.
  */
-import { mkdtempSync } from "node:fs";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { untilAllUp } from "../test/harness/cluster-eyes.ts";
 import { freePort } from "../test/harness/free-port.ts";
-import { ClusterProcess, withDirectory } from "../test/harness/node-process.ts";
+import { ClusterProcess } from "../test/harness/node-process.ts";
 import { type Call, Connection, rateOf } from "./redis/closed-loop.ts";
 import { directoryOf } from "./support/checkouts.ts";
+import { killAtExit, temporaryDirectory } from "./support/cleanup.ts";
 import { asRatio, inMs, median, printTable, rangeText } from "./support/figures.ts";
 import { positive } from "./support/options.ts";
 import { cpuSecondsOfProcess } from "./support/process-costs.ts";
@@ -106,10 +105,14 @@ interface Contestant {
   readonly connection: Connection;
 }
 
-async function start(parent: string, checkout: string | undefined): Promise<Contestant> {
+async function start(checkout?: string): Promise<Contestant> {
   const port = freePort();
-  const options = { args: ["--redis-port", `${port}`], checkoutOf: () => checkout };
-  const cluster = await ClusterProcess.start(1, mkdtempSync(join(parent, "node-")), options);
+  const cluster = await ClusterProcess.start(1, temporaryDirectory("collections"), {
+    // Filling the largest keys takes seconds on busy cores.
+    args: ["--redis-port", `${port}`, "--request-timeout", "30s", "--replica-timeout", "10s"],
+    checkoutOf: () => checkout,
+    onSpawn: ({ child }) => killAtExit(child),
+  });
   await untilAllUp(cluster);
   const request = { method: "PUT", body: JSON.stringify(BUCKET) };
   const response = await fetch(`${cluster.url(0)}/v1/buckets/app`, request);
@@ -145,16 +148,13 @@ async function compare(contestants: readonly Contestant[], row: Row): Promise<ob
   return { ...cells, "base ms": inMs(median(base)), share: rangeText(shares, asRatio) };
 }
 
-await withDirectory(async (directory) => {
-  const contestants = [await start(directory, undefined)];
-  if (values.base !== undefined)
-    contestants.push(await start(directory, await directoryOf(values.base)));
-  const table: object[] = [];
-  for (const row of ROWS)
-    if (row.what.includes(values.only)) table.push(await compare(contestants, row));
-  for (const { cluster, connection } of contestants) {
-    connection.close();
-    await cluster.stop();
-  }
-  printTable(`CPU time of one node for a call, ${ROUNDS} rounds of up to ${SECONDS} s`, table);
-});
+const contestants = [await start()];
+if (values.base !== undefined) contestants.push(await start(await directoryOf(values.base)));
+const table: object[] = [];
+for (const row of ROWS)
+  if (row.what.includes(values.only)) table.push(await compare(contestants, row));
+for (const { cluster, connection } of contestants) {
+  connection.close();
+  await cluster.stop();
+}
+printTable(`CPU time of one node for a call, ${ROUNDS} rounds of up to ${SECONDS} s`, table);
