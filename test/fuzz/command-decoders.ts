@@ -1,4 +1,5 @@
 /** Commands, as clients send them and as they travel to where they run; and what they answer. */
+import { deepStrictEqual } from "node:assert";
 import fc from "fast-check";
 import { DecodeError } from "../../src/base/encoding/byte-reader.ts";
 import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
@@ -7,6 +8,7 @@ import { ASKS_FOR_BASIS, decodeCall, encodeCall } from "../../src/redis/call-mes
 import { decodeOutcome, runCall } from "../../src/redis/minted-call.ts";
 import { Pairs, type Reply, Rows, Score, Status, encodeReply } from "../../src/redis/reply.ts";
 import { FORMS } from "../../src/redis/limits/room.ts";
+import { IndexedText } from "../../src/redis/values/indexed-text.ts";
 import { decodeValue, encodeValue } from "../../src/redis/values/typed-value.ts";
 import { CommandReader, ProtocolError, writeResp } from "../../src/redis/connection/resp.ts";
 import { bytes, whole } from "./arbitrary-cluster.ts";
@@ -42,6 +44,9 @@ const reply = fc.oneof(
 );
 
 const HASH = encodeValue({ kind: "hash", items: new Map() }).contentType;
+const storedHash = fc
+  .array(fc.tuple(text, text), { maxLength: 4 })
+  .map((fields) => encodeValue({ kind: "hash", items: new Map(fields) }).bytes);
 
 function outcomeOf(value: Reply): Uint8Array {
   const writer = new ByteWriter();
@@ -55,6 +60,16 @@ function outcomeWithBasis([seed, held]: [string, string]): Uint8Array {
   const call = { key: "k", commands: [["DEL", "k"]], others: [ASKS_FOR_BASIS] };
   const current = { ...encodeValue({ kind: "string", text: held }), expiresAtMs: 0 };
   return runCall(call, current, { nowMs: 1, seed, bytesMax: 1024, ttlMs: 0 }).result;
+}
+
+/** Of a text that the index accepts, it finds the same fields as the decoder of the whole value. */
+function hashByIndex(input: Uint8Array): unknown {
+  const indexed = IndexedText.of("hash", input);
+  if (indexed === undefined) throw new DecodeError("The text has another form");
+  const value = decodeValue({ bytes: input, contentType: HASH });
+  const indexes = indexed.indexesOf(new Set(value.kind === "hash" ? value.items.keys() : []));
+  deepStrictEqual(decodeValue({ bytes: indexed.jsonOf(indexes), contentType: HASH }), value);
+  return value;
 }
 
 function readCommands(input: Uint8Array): (readonly string[])[] {
@@ -102,11 +117,16 @@ export const COMMAND_DECODERS: readonly Decoder[] = [
   decoder({
     name: "hash of a command",
     covers: ["redis/values/typed-value.ts", "redis/values/typed-value.ts decodeValue"],
-    valid: fc
-      .array(fc.tuple(text, text), { maxLength: 4 })
-      .map((fields) => encodeValue({ kind: "hash", items: new Map(fields) }).bytes),
+    valid: storedHash,
     decode: (input) => decodeValue({ bytes: input, contentType: HASH }),
     refusals: [],
+  }),
+  decoder({
+    name: "index of a hash of a command",
+    covers: ["redis/values/indexed-text.ts"],
+    valid: storedHash.filter(({ length }) => length > "{}".length),
+    decode: hashByIndex,
+    refusals: ["decode"],
   }),
   decoder({
     name: "RESP",
