@@ -26,20 +26,28 @@ export interface RateRow {
   readonly prepare: Prepare;
   /** The row gets another cluster of hutch, which has the same data in a strong bucket. */
   readonly isStrong?: true;
+  /** Short rounds would leave flushes and compactions to the pauses, so the row has one round of `--hold` seconds. */
+  readonly isWrite?: true;
 }
 
 /** The large writes come last, because their compaction would slow the next row. */
 export const RATE_ROWS: readonly RateRow[] = [
   { name: "get", what: "quorum reads of 1 KB", prepare: storedKeys("read") },
-  { name: "put", what: "durable writes of 1 KB", prepare: storedKeys("write") },
+  { name: "put", what: "durable writes of 1 KB", prepare: storedKeys("write"), isWrite: true },
   {
     name: "strong-put",
     what: "linearizable writes of 1 KB",
     prepare: storedKeys("write"),
     isStrong: true,
+    isWrite: true,
   },
   { name: "list", what: "listings of ten values, ungrouped", prepare: shape("user-ten") },
-  { name: "put-100kb", what: "durable writes of 100 KB", prepare: shape("put-100kb") },
+  {
+    name: "put-100kb",
+    what: "durable writes of 100 KB",
+    prepare: shape("put-100kb"),
+    isWrite: true,
+  },
 ];
 
 function storedKeys(kind: Kind): Prepare {
@@ -75,7 +83,7 @@ export function shape(name: string): Prepare {
 
 export async function measureRate(
   driver: Driver,
-  { name, what, prepare }: RateRow,
+  { name, what, prepare, isWrite }: RateRow,
   hutch: SecureCluster,
   etcd: SecureCluster,
 ): Promise<RowResult> {
@@ -86,11 +94,12 @@ export async function measureRate(
   const run: (cluster: SecureCluster, seconds: number) => Promise<Tally> = (cluster, seconds) =>
     slices.get(cluster)!(seconds);
   await driver.warmUp([hutch, etcd], run);
-  const rounds = await driver.inRounds([hutch, etcd], async (cluster, seconds) => {
+  const round = async (cluster: SecureCluster, seconds: number): Promise<Tally> => {
     // What the other system has left to do must not take this one's cores.
     await (cluster === hutch ? etcd : hutch).settle(false);
-    return run(cluster, seconds);
-  });
+    return run(cluster, isWrite ? driver.number("hold") : seconds);
+  };
+  const rounds = await driver.inRounds([hutch, etcd], round, isWrite ? 1 : driver.roundCount);
   return {
     name,
     what,

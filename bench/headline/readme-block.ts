@@ -10,18 +10,16 @@ import {
 } from "./results.ts";
 
 const SECTION = /(?<=<!-- headline -->\n)[^]*(?=<!-- \/headline -->)/;
-const REDIS_ROWS = /^\| \[Redis .*$/gm;
 const README_PROCESSOR = "AMD EPYC";
 const SYSTEMS = ["hutch", "etcd"] as const;
 /** The median of so few runs hides too much, so its cell has their range too. */
 const RANGED_RUNS_MAX = 3;
 
-/** Gives the README the table of its processor. The rows of `bench redis` stay as they are. */
+/** Gives the README the table of its processor. */
 export function withReadmeTable(readme: string, headlines: readonly Results[]): string {
   const results = headlines.find((each) => processorOf(each) === README_PROCESSOR);
   if (results === undefined) throw new Error(`Cannot find the results of ${README_PROCESSOR}`);
-  const table = [tableOf([results]), ...(readme.match(REDIS_ROWS) ?? [])].join("\n");
-  return withBlock(readme, [table, `Beside etcd, measured on ${captionOf(results)}`]);
+  return withBlock(readme, [tableOf([results]), `Measured on ${captionOf(results)}`]);
 }
 
 /** Gives docs/figures.md the results of every processor. */
