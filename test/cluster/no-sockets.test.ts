@@ -1,5 +1,7 @@
 /** How a node without peer ports differs from a single node that others may join. */
 import { expect, test } from "bun:test";
+import { NO_SOCKETS } from "../../src/node/no-sockets.ts";
+import { SimCluster } from "../../src/simulator/cluster.ts";
 import { ManualClock } from "../harness/fakes/manual-clock.ts";
 import { startMemoryNode } from "../support/memory-node.ts";
 
@@ -26,4 +28,24 @@ test("it sets the n of a bucket at once, and its layout never changes", async ()
     expect((await ask("PATCH", "/v1/buckets/demo", { n })).text).toContain(`"n":${n},`);
   expect((await ask("POST", "/v1/cluster/layout/revert")).text).toContain("a cluster of one");
   expect((await ask("GET", "/v1/cluster")).text).toContain('"layoutVersion":1,');
+});
+
+test("on the directory of a member it is that member, with the others down", () => {
+  let hasPeers = true;
+  const wrapPeers = (ports) => (hasPeers ? ports : NO_SOCKETS);
+  const cluster = new SimCluster("no sockets", { nodes: 3, wrapPeers }).form();
+  const get = (level: string) =>
+    cluster.request(0, "/v1/kv/demo/a", { headers: { "X-Consistency": level } });
+  cluster.request(0, "/v1/kv/demo/a", { method: "PUT", body: "one" });
+  cluster.world.runUntil(cluster.stop(0));
+  hasPeers = false;
+  cluster.restart(0);
+  cluster.world.run(30_000);
+  expect([get("ONE").text, get("QUORUM").status]).toEqual(["one", 503]);
+
+  cluster.world.runUntil(cluster.stop(0));
+  hasPeers = true;
+  cluster.restart(0);
+  cluster.world.run(30_000);
+  expect(get("ALL").text).toBe("one");
 });
