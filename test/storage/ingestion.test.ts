@@ -24,7 +24,11 @@ test("an ingested table goes into the last level, and costs the log one small ba
   expect(store.get(utf8("a10"))).toBeUndefined();
   const reserve = () => store.apply(new WriteBatch().put(utf8("note"), utf8("")));
   world.runUntil(table.install({ reserve, installed: () => undefined }));
-  expect(store.get(utf8("a10"))).toEqual({ value: new Uint8Array(100), sequence: 1 });
+  expect(store.get(utf8("a10"))).toEqual({
+    value: new Uint8Array(100),
+    sequence: 1,
+    isLasting: false,
+  });
   const { levels, memtableEntries, lastSequence } = store.stats();
   expect(levels.map(({ entries }) => entries)).toEqual([0, 0, 0, 0, 0, 0, 30]);
   expect([memtableEntries, lastSequence]).toEqual([1, 1]);
