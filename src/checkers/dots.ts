@@ -13,6 +13,7 @@ import {
   type History,
   type Operation,
   type Violation,
+  covers,
   isWrite,
   ownDot,
   parseDot,
@@ -99,7 +100,8 @@ export class DotBook {
  * Determines the dots of acknowledged writes. A response's context covers the write's own dot and others, among
  * them any copy from an earlier coordinator. The own dot usually has the response's timestamp as its counter.
  * Otherwise the messages between nodes and the reads show which one stands for the written value. For a delete, or if
- * nothing showed the value, it is the newest dot that stands for nothing else.
+ * nothing showed the value, it is the newest dot that stands for nothing else. One that an earlier response has covered
+ * comes last, because the clock of its node may have been ahead.
  */
 export function nameDots(history: History, book: DotBook): void {
   // A write that two nodes have coordinated has two dots, and only a read may have shown the second.
@@ -107,6 +109,7 @@ export function nameDots(history: History, book: DotBook): void {
     for (const { dot, value } of read.versions)
       if (value !== undefined && book.meaningOf(dot) === undefined)
         book.note(dot, value, placeOf(read));
+  const byKey = history.byKey();
   for (const write of history.operations) {
     if (!isWrite(write) || write.outcome !== "ok") continue;
     const meaning = write.kind === "put" ? write.value : DELETED;
@@ -116,8 +119,18 @@ export function nameDots(history: History, book: DotBook): void {
     const isStamped = (dot: string): boolean =>
       parseDot(dot).counter === write.seen.hlc && mayBeOwn(dot);
     const stamped = ownDot(write.seen, write.given, isStamped);
-    write.dot = stamped || told || ownDot(write.seen, write.given, mayBeOwn) || write.dot;
+    const isNew = (dot: string): boolean =>
+      mayBeOwn(dot) && !wasCoveredBefore(dot, write, byKey.get(placeOf(write))!);
+    const newest = (mayBe: (dot: string) => boolean): string =>
+      ownDot(write.seen, write.given, mayBe);
+    write.dot = stamped || told || newest(isNew) || newest(mayBeOwn) || write.dot;
   }
+}
+
+function wasCoveredBefore(dot: string, write: Operation, ofKey: readonly Operation[]): boolean {
+  return ofKey.some(
+    ({ outcome, endMs, seen }) => outcome === "ok" && endMs < write.startMs && covers(seen, dot),
+  );
 }
 
 export function checkDots(history: History, book: DotBook = new DotBook()): Violation[] {

@@ -232,8 +232,8 @@ export function readToken(token: string): Seen {
 }
 
 /**
- * The dot of a write: the newest in its response's context that was not in its request's. A coordinator assigns a
- * counter above all versions that it holds, and those are the only other additions to the context.
+ * The dot of a write: the newest in its response's context that was not in its request's. That is a guess while clocks
+ * differ, which `nameDots` of `dots.ts` corrects.
  */
 export function ownDot(
   { vector, dots }: Seen,

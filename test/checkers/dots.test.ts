@@ -111,6 +111,20 @@ describe("names of dots", () => {
     expect(dotOf({ kind: "delete" }, seen({ [A]: 5, [B]: 10 }))).toBe(`${B}.10`);
   });
 
+  test("an unread write keeps its dot from a clock that is ahead, and a reused dot is still found", () => {
+    const verdictWith = (last: Seen): string[] => {
+      const told = new Story();
+      const ahead = seen({ [B]: 900 }, 900);
+      told.put("x", "?", ahead);
+      told.put("y", "?", seen({ [A]: 5, [B]: 900 }, 901), { given: ahead });
+      told.put("z", "?", last);
+      nameDots(told.history, new DotBook());
+      return named(checkDots(told.history));
+    };
+    expect(verdictWith(seen({ [A]: 6, [B]: 900 }, 902))).toEqual([]);
+    expect(verdictWith(seen({ [A]: 5, [B]: 900 }, 902))).toEqual(["S5"]);
+  });
+
   test("where no dot can be it, and of reads and what was not answered, names stay as they were", () => {
     expect(dotOf({ kind: "put" }, seen({ [B]: 9 }))).toBe("?");
     expect(dotOf({ kind: "get" }, seen({ [A]: 5 }))).toBe("?");

@@ -129,6 +129,15 @@ export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
     "false",
   ),
   bugOfTest(
+    "earlier-dot-is-the-own",
+    "An unread write is given the dot of an earlier one, whose node's clock was ahead.",
+    [
+      "checkers/dots.test.ts",
+      "an unread write keeps its dot from a clock that is ahead, and a reused dot is still found",
+    ],
+    [DOTS, "newest(isNew) || ", ""],
+  ),
+  bugOfTest(
     "quarantine-is-no-excuse",
     "An old write that only a fallback node has acknowledged counts as lost in the quarantine.",
     ["checkers/amnesty.test.ts", "it may hold an old write that no replica has acknowledged"],
