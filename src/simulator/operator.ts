@@ -91,21 +91,27 @@ export class SimOperator {
       const answer = await this.post(path, isForced ? { ...body, force: true } : body, index);
       if (answer?.status === 202) return true;
       // An earlier request, whose response was lost, has succeeded. Or the asked node has missed the join.
-      if ((answer?.status === 404 || isOutside(answer)) && !this.isInNewest(index)) return true;
+      if ((answer?.status === 404 || isOutside(answer)) && !this.isListed(index, action))
+        return true;
       if (action === "leave" && cluster.gone.has(index)) return true;
       await cluster.sleep(RETRY_MS);
     }
     return false;
   }
 
-  /** Is the node a member of the newest layout that any running node knows? */
-  private isInNewest(index: number): boolean {
+  /**
+   * Is the node a member of the newest layout that any running node knows? A removal is also needed while an older
+   * layout waits for the node, as after its join was reverted.
+   */
+  private isListed(index: number, action: string): boolean {
     const { cluster } = this;
-    const [newest] = cluster.present
+    const [state] = cluster.present
       .filter((i) => cluster.isStarted(i))
-      .map((i) => cluster.clusterOf(i).view.state.newest)
-      .sort((a, b) => b.version - a.version);
-    return newest?.members.some(({ name }) => name === cluster.names[index]) ?? false;
+      .map((i) => cluster.clusterOf(i).view.state)
+      .sort((a, b) => b.newest.version - a.newest.version);
+    if (state === undefined) return false;
+    const members = action === "remove" ? [...state.members.values()] : state.newest.members;
+    return members.some(({ name }) => name === cluster.names[index]);
   }
 
   /** Through any node but `index`. */

@@ -69,7 +69,14 @@ export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
     "unknown-node-counts-as-removed",
     "The operator takes a node for removed because a member that has missed its join does not know it.",
     "operator",
-    " && !this.isInNewest(index)",
+    " && !this.isListed(index, action)",
+    "",
+  ),
+  recordBug(
+    "reverted-joiner-counts-as-removed",
+    "The operator takes a lost node for removed although an older layout waits for it.",
+    "operator",
+    'action === "remove" ? [...state.members.values()] : ',
     "",
   ),
   recordBug(

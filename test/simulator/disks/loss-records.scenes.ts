@@ -52,6 +52,33 @@ function withRemovedTables() {
 
 const survivorsOf = ({ known }: Loss): string[] => [...known.keys()];
 
+/** The first request goes to a member that has missed the join. */
+function removeLostJoiner(isReverted: boolean): void {
+  const { cluster } = formed(4);
+  cluster.cutOff([0]);
+  const joiner = cluster.add({ seeds: cluster.peerAddress(1) });
+  const isKnownAt = (index: number): boolean =>
+    cluster.clusterOf(index).view.state.newest.members.some(({ name }) => name === "n5");
+  cluster.waitFor("n5 is admitted", () => isKnownAt(1) && isKnownAt(2), WAIT_MS);
+  cluster.destroy(joiner);
+  if (isReverted) {
+    const { status, text } = cluster.request(1, "/v1/cluster/layout/revert", { method: "POST" });
+    same(status, 200, text);
+  }
+  const send = cluster.send.bind(cluster);
+  const statuses: unknown[] = [];
+  cluster.send = async (index, ...request) => {
+    const heard = await send(statuses.length === 0 ? 0 : index, ...request);
+    statuses.push(typeof heard === "string" ? heard : heard.status);
+    cluster.heal();
+    return heard;
+  };
+  ok(cluster.world.runUntil(new SimOperator(cluster).remove(joiner)));
+  same(statuses[0], 404);
+  cluster.quiesce(WAIT_MS);
+  same([0, 1, 2].filter(isKnownAt), []);
+}
+
 export const LOSS_RECORD_SCENES: Readonly<Record<string, () => void>> = {
   "a removed table is lost only when its node stops using the map"() {
     const { cluster, losses } = withRemovedTables();
@@ -153,25 +180,11 @@ export const LOSS_RECORD_SCENES: Readonly<Record<string, () => void>> = {
   },
 
   "a removal is repeated if the asked node has missed the join"() {
-    const { cluster } = formed(3);
-    cluster.cutOff([0]);
-    const joiner = cluster.add({ seeds: cluster.peerAddress(1) });
-    const isKnownAt = (index: number): boolean =>
-      cluster.clusterOf(index).view.state.newest.members.some(({ name }) => name === "n4");
-    cluster.waitFor("n4 is admitted", () => isKnownAt(1) && isKnownAt(2), WAIT_MS);
-    cluster.destroy(joiner);
-    const send = cluster.send.bind(cluster);
-    const statuses: unknown[] = [];
-    cluster.send = async (index, ...request) => {
-      const heard = await send(statuses.length === 0 ? 0 : index, ...request);
-      statuses.push(typeof heard === "string" ? heard : heard.status);
-      cluster.heal();
-      return heard;
-    };
-    ok(cluster.world.runUntil(new SimOperator(cluster).remove(joiner)));
-    same(statuses[0], 404);
-    cluster.quiesce(WAIT_MS);
-    same([0, 1, 2].filter(isKnownAt), []);
+    removeLostJoiner(false);
+  },
+
+  "so is that of a node whose join was reverted, because the layout still waits for it"() {
+    removeLostJoiner(true);
   },
 
   "a node that waits for its join is not replaced"() {
