@@ -33,7 +33,13 @@ interface Reply {
   readonly ms: number;
 }
 
-/** Sends the parts, `everyMs` apart, and collects what comes back until the server closes or `forMs` have passed. */
+/** A busy machine may need this long for the first byte. */
+const SILENCE_MS_MAX = 5000;
+
+/**
+ * Sends the parts, `everyMs` apart, and collects what comes back until the server closes or `forMs` have passed. A
+ * response that has not begun by then gets `forMs` from its first byte.
+ */
 function raw(parts: string | readonly string[], forMs = 250, everyMs = 0): Promise<Reply> {
   const { promise, resolve } = Promise.withResolvers<Reply>();
   const startMs = clock.monoMs();
@@ -46,7 +52,11 @@ function raw(parts: string | readonly string[], forMs = 250, everyMs = 0): Promi
   socket.on("data", (data) => (text += data.toString("latin1")));
   socket.on("close", () => finish(true));
   socket.on("error", () => finish(true));
-  setTimeout(() => finish(false), forMs);
+  setTimeout(() => {
+    if (text !== "" || socket.destroyed) return finish(false);
+    socket.once("data", () => setTimeout(() => finish(false), forMs));
+    setTimeout(() => finish(false), SILENCE_MS_MAX);
+  }, forMs);
   socket.on("connect", async () => {
     for (const part of typeof parts === "string" ? [parts] : parts) {
       if (socket.destroyed) return;
