@@ -12,11 +12,6 @@ import { medianRow, printRatios } from "./support/ratios.ts";
 import { type Server, startHutch, startNginx } from "./support/servers.ts";
 import { ROUND_OPTIONS, durationOf, orderIn, repeatFor } from "./support/timed-rounds.ts";
 
-if (Bun.which("nginx") === null) {
-  console.log("nginx is not installed: there is nothing to measure beside");
-  process.exit(0);
-}
-
 const { values } = parseArgs({
   options: { mib: { type: "string", default: "1024" }, ...ROUND_OPTIONS },
 });
@@ -28,8 +23,8 @@ const SMALL_EVERY_MS = 10;
 
 const file = join(temporaryDirectory("file"), "film");
 await Bun.$`head -c ${MIB * 1024 * 1024} /dev/urandom > ${file}`;
-const hutch = await startHutch();
 const nginx = await startNginx();
+const hutch = await startHutch();
 await fetch(`${hutch.url}/v1/buckets/films`, { method: "PUT", body: `{"valueBytesMax":"1TiB"}` });
 const filmAt = new Map([
   [hutch, `${hutch.url}/v1/kv/films/film`],

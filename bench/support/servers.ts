@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../../test/harness/free-port.ts";
+import { required } from "../../test/harness/prerequisites.ts";
 import { killAtExit } from "./cleanup.ts";
 
 export interface Server {
@@ -138,7 +139,7 @@ export function startNginx(): Promise<Server> {
     `user root; daemon off; pid ${directory}/pid; worker_processes 1; events {} http { ${http} }`,
   );
   return start(
-    ["nginx", "-e", join(directory, "error.log"), "-c", join(directory, "nginx.conf")],
+    [required("nginx"), "-e", join(directory, "error.log"), "-c", join(directory, "nginx.conf")],
     port,
     answers(`http://127.0.0.1:${port}/`),
     () => rmSync(directory, { recursive: true, force: true }),
