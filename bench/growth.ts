@@ -108,7 +108,7 @@ function sizeOf(name: string): Size {
 /** As `hutch/client` routes them: a write goes to the first replica of its key, and a read to any replica. */
 async function routedWorkloads({ targets }: Cluster, keys: number): Promise<Workload[]> {
   const response = await fetch(`${urlOf(targets[0]!)}/v1/cluster/ring`);
-  // The shape is that of docs/rest.md.
+  // The shape is that of docs/reference/rest.md.
   const { q, partitions } = (await response.json()) as {
     q: number;
     partitions: { owners: string[] }[];

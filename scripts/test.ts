@@ -1,5 +1,5 @@
 /**
- * Runs a tier of the tests (docs/testing.md), and ends with the line `N passed, N failed, N skipped`.
+ * Runs a tier of the tests (docs/internals/testing.md), and ends with the line `N passed, N failed, N skipped`.
  *
  *   bun scripts/test.ts [--tier core|system|all|long] [--measure] [PART-OF-A-PATH...]
  *

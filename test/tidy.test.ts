@@ -469,7 +469,7 @@ describe("tidy bites", () => {
   test("not on a page that is there, nor on what only looks like such a number", () => {
     const quiet = plant(
       "src/a.ts",
-      "// (proven absence) docs/rules.md, S1, L2, n1, SHA256, 3 rows",
+      "// (proven absence) docs/internals/rules.md, S1, L2, n1, SHA256, 3 rows",
     );
     expect(strayNotes(quiet, new Set(["rules.md"]))).toEqual([]);
   });

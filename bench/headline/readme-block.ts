@@ -1,4 +1,4 @@
-/** The generated blocks of figures: docs/figures.md has those of every processor, and the README those of one. */
+/** The generated blocks of figures: docs/reference/figures.md has those of every processor, and the README those of one. */
 import { inMs, median, perSecond, rangeText } from "../support/figures.ts";
 import {
   type OneNodeResult,
@@ -22,7 +22,7 @@ export function withReadmeTable(readme: string, headlines: readonly Results[]): 
   return withBlock(readme, [tableOf([results]), `Measured on ${captionOf(results)}`]);
 }
 
-/** Gives docs/figures.md the results of every processor. */
+/** Gives docs/reference/figures.md the results of every processor. */
 export function withHeadline(
   page: string,
   headlines: readonly Results[],
@@ -30,9 +30,9 @@ export function withHeadline(
 ): string {
   return withBlock(page, [
     tableOf(headlines),
-    "[`bun run bench headline`](../bench/README.md#the-headline) ran the default build:",
+    "[`bun run bench headline`](../../bench/README.md#the-headline) ran the default build:",
     headlines.map((results) => `- On ${captionOf(results)}`).join("\n"),
-    "In [`bun run bench builds`](../bench/README.md#the-two-builds), one node with 1 GB on disk holds a p99 of 10 ms:",
+    "In [`bun run bench builds`](../../bench/README.md#the-two-builds), one node with 1 GB on disk holds a p99 of 10 ms:",
     oneNodes.map(oneNodeItemOf).join("\n"),
   ]);
 }

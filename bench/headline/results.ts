@@ -1,4 +1,4 @@
-/** The stored results behind docs/figures.md. Each processor has a folder, with one file for each bench. */
+/** The stored results behind docs/reference/figures.md. Each processor has a folder, with one file for each bench. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 

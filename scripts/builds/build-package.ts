@@ -1,6 +1,6 @@
 /**
  * Makes `dist/package`, which `npm pack` makes a tarball of: the program bundled for Bun with all that it needs, the client as plain JavaScript with
- * types, and the script `hutch` of the checkout, which finds a Bun for it (docs/decisions/packages.md).
+ * types, and the script `hutch` of the checkout, which finds a Bun for it (docs/internals/decisions/packages.md).
  *
  *   bun run build:package                          dist/package and dist/hutch-VERSION.tgz
  *

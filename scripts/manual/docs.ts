@@ -17,19 +17,19 @@ const ROOT = join(import.meta.dir, "..", "..");
 export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
   "README.md": () =>
     withReadmeTable(readFileSync(join(ROOT, "README.md"), "utf8"), readResults("results.json")),
-  "docs/figures.md": () =>
+  "docs/reference/figures.md": () =>
     withHeadline(
-      readFileSync(join(ROOT, "docs/figures.md"), "utf8"),
+      readFileSync(join(ROOT, "docs/reference/figures.md"), "utf8"),
       readResults("results.json"),
       readResults("one-node.json"),
     ),
   "docs/images/ratios.svg": () => ratios(readResults("results.json")).toString(),
-  "docs/bucket-properties.md": bucketPropertiesPage,
-  "docs/commands.md": commandsPage,
-  "docs/exit-codes.md": exitCodesPage,
-  "docs/limits.md": limitsPage,
-  "docs/rest.md": restPage,
-  "docs/settings.md": settingsPage,
+  "docs/reference/bucket-properties.md": bucketPropertiesPage,
+  "docs/reference/commands.md": commandsPage,
+  "docs/reference/exit-codes.md": exitCodesPage,
+  "docs/reference/limits.md": limitsPage,
+  "docs/reference/rest.md": restPage,
+  "docs/reference/settings.md": settingsPage,
   "src/cli/init/systemd.generated.ts": systemdModule,
 };
 

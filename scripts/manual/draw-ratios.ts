@@ -1,5 +1,5 @@
 /**
- * The chart of docs/figures.md, with a panel for each processor on one scale. A bar is the ratio of the table's two
+ * The chart of docs/reference/figures.md, with a panel for each processor on one scale. A bar is the ratio of the table's two
  * figures, and its line is the range of the rounds.
  */
 import {

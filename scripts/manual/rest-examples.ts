@@ -1,4 +1,4 @@
-/** One example for each call that people make by hand, as docs/rest.md shows them in this order and its test runs them. */
+/** One example for each call that people make by hand, as docs/reference/rest.md shows them in this order and its test runs them. */
 export const EXAMPLES: Readonly<Record<string, string>> = {
   "GET /v1/kv/{bucket}/{key}": `
 $ curl -X PUT localhost:7001/v1/kv/demo/hello -d 'world'

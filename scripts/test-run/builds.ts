@@ -1,5 +1,5 @@
 /**
- * Which executable the tests of a file start (docs/testing.md#the-two-builds).
+ * Which executable the tests of a file start (docs/internals/testing.md#the-two-builds).
  *
  * The system tests start thousands of processes, so they get the one that is compiled ahead of time. The default build
  * is what users get, so it runs the core and the files below.

@@ -1,5 +1,5 @@
 /**
- * Which command runs which test file (docs/testing.md).
+ * Which command runs which test file (docs/internals/testing.md).
  *
  *   core     `bun run test`, the README's command; needs no privilege and no program but Node and npm
  *   system   `bun run test:system`, which `.ci/run` adds

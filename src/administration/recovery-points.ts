@@ -1,4 +1,7 @@
-/** What the nodes and `hutch snapshot save --incremental` exchange (docs/decisions/backups.md#recovery-points). */
+/**
+ * What the nodes and `hutch snapshot save --incremental` exchange
+ * (docs/internals/decisions/backups.md#recovery-points).
+ */
 import { z } from "zod";
 import { INTEGER, type ReportOf, TEXT } from "./report-parts.ts";
 

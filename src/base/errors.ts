@@ -1,8 +1,8 @@
 /**
  * The closed family of errors that `hutch` throws.
  *
- * Every error has a stable `code` (those of docs/rest.md, and the start-up codes below), says whether a retry can help
- * (`retry`), and carries its own data. A table in this file maps each code to an HTTP status, and one in
+ * Every error has a stable `code` (those of docs/reference/rest.md, and the start-up codes below), says whether a retry
+ * can help (`retry`), and carries its own data. A table in this file maps each code to an HTTP status, and one in
  * `cli/console/exit-codes.ts` maps it to an exit code.
  *
  * Messages read: attempted action, value in quotes, colon, current state, desired state; no final period.

@@ -1,5 +1,5 @@
 /**
- * Makes the replacement of a write apply to its duplicates (docs/decisions/writes.md#duplicates).
+ * Makes the replacement of a write apply to its duplicates (docs/internals/decisions/writes.md#duplicates).
  *
  * A coordinator can store a write and fall silent, and the next one then stores it again under another dot. A later
  * write replaces only the version that it sees, so the first one would return as a sibling.

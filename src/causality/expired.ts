@@ -1,6 +1,6 @@
 /**
  * Trimming: an expired value becomes a tombstone with the same dot, timestamp and expiry, which wins the merge against
- * that value (docs/decisions/tombstones.md#trimming).
+ * that value (docs/internals/decisions/tombstones.md#trimming).
  *
  * Invariant: the tombstone depends only on the value, so replicas that trim independently have equal bytes.
  */

@@ -1,5 +1,6 @@
 /**
- * A touch gives a live value a later expiry, under the same dot and timestamp (docs/decisions/writes.md#touches).
+ * A touch gives a live value a later expiry, under the same dot and timestamp
+ * (docs/internals/decisions/writes.md#touches).
  *
  * Invariant: a touch changes no version vector, ETag or order of writes. Every write that supersedes the value
  * therefore supersedes its touched form too, whichever of the two a replica receives first.

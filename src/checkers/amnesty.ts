@@ -6,7 +6,7 @@
  *   burnt       disks were destroyed on purpose, and with them the writes on no other disk: those with fewer
  *               acknowledgements than lost disks (S1)
  *   quarantined only fallback nodes had acknowledged the write, a disk was lost since, and a replica keeps the write
- *               for the operator (docs/decisions/tombstones.md#old-values)
+ *               for the operator (docs/internals/decisions/tombstones.md#old-values)
  *
  * A read that lacks a dot is a violation only if no case applies.
  */

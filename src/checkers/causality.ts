@@ -182,7 +182,7 @@ function checkHoles(operations: readonly Operation[], amnesty: Amnesty | undefin
 
 /**
  * A coordinator that cannot find a single dot of a context still adopts the context's version vector, and its response
- * says that the dot is not covered (docs/decisions/writes.md). A read of that new version covers `write`
+ * says that the dot is not covered (docs/internals/decisions/writes.md). A read of that new version covers `write`
  * through the vector, but not the dot.
  */
 function isToldHole(

@@ -177,7 +177,8 @@ class KeyJudge {
 
   /**
    * A read may cover `write` only through the context of a later write. That says nothing about a single dot which
-   * `write` has replaced, if the later coordinator did not hold it (docs/decisions/writes.md#signed-contexts).
+   * `write` has replaced, if the later coordinator did not hold it
+   * (docs/internals/decisions/writes.md#signed-contexts).
    */
   private mayBeHearsay(read: Operation, write: Operation, dot: string): boolean {
     if (covers({ ...this.replaced.get(write)!, dots: NO_DOTS }, dot)) return false;

@@ -20,7 +20,7 @@ const PERIODS_MAX = 24 * PERIODS_MIN;
 const FLOOR_COUNT = 4;
 /** Each step from one floor to the next must be this share of the whole rise. */
 const STEP_SHARE_MIN = 1 / 10;
-/** The old garbage that a node keeps at most (docs/decisions/load.md#garbage). */
+/** The old garbage that a node keeps at most (docs/internals/decisions/load.md#garbage). */
 const TOOTH_BYTES_MIN = 128 * 1024 * 1024;
 const TOOTH_SHARE = 1 / 4;
 

@@ -1,6 +1,7 @@
 /**
- * Limits the bytes that a node's clients rewrite at once (docs/decisions/load.md#small-commands-on-large-values).
- * A rewrite waits here before its timeout begins, and holds nothing in the cluster meanwhile.
+ * Limits the bytes that a node's clients rewrite at once
+ * (docs/internals/decisions/load.md#small-commands-on-large-values). A rewrite waits here before its timeout begins,
+ * and holds nothing in the cluster meanwhile.
  *
  * A caller that has to wait gives back its slots of admission control, so that it keeps no other request out.
  *

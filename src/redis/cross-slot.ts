@@ -1,6 +1,7 @@
 /**
- * Refuses the writes that a client expects to be atomic, but that change several keys (docs/decisions/interfaces.md).
- * The setting `redis-multi-key=split` serves them key by key, and so does a cache.
+ * Refuses the writes that a client expects to be atomic, but that change several keys
+ * (docs/internals/decisions/interfaces.md). The setting `redis-multi-key=split` serves them key by key, and so does a
+ * cache.
  *
  * Invariant: the refusal comes before anything is written. Except for `RENAME`, it follows from the words alone.
  */

@@ -1,5 +1,6 @@
 /**
- * The members that layout changes have passed over because they were down (docs/decisions/layout.md#passing-over).
+ * The members that layout changes have passed over because they were down
+ * (docs/internals/decisions/layout.md#passing-over).
  *
  * An absence is chosen by vote together with its version. The member then counts as having completed every step up to
  * that version. The absence ends when the member has really reported these steps. Progress only grows, so an absence

@@ -1,6 +1,6 @@
 /**
  * What a second attempt of a request would do if the first one has been applied. This decides whether one may follow an
- * unknown outcome (docs/decisions/interfaces.md#the-sidecar).
+ * unknown outcome (docs/internals/decisions/interfaces.md#the-sidecar).
  *
  * Invariant: a route that is not named here is taken to write, and is not repeated.
  */

@@ -1,6 +1,6 @@
 /**
  * A server for the REST API that stores nothing and is no member of the cluster
- * (docs/decisions/interfaces.md#the-sidecar).
+ * (docs/internals/decisions/interfaces.md#the-sidecar).
  *
  *   request -> guard -> health and metrics
  *                    -> hot keys

@@ -10,7 +10,7 @@
  * working. `new Date(ms)` is arithmetic and stays.
  *
  * A program that is compiled ahead of time has read-only built-in objects, and so no traps. Its runs are compared with
- * those of the source instead (docs/testing.md#the-two-builds).
+ * those of the source instead (docs/internals/testing.md#the-two-builds).
  *
  * Invariant: after `restore` each place holds what it held before, also where traps were installed twice.
  */

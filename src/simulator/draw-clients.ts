@@ -59,7 +59,7 @@ function drawWorkload(prng: Prng, outline: Outline, { changes, faults }: Disturb
 /** Their tombstones can be collected while a node is away, even in a small cluster. */
 function drawOtherCopies(prng: Prng, nodes: number, changes: Plan["changes"]): PlannedBucket[] {
   const counts = nodes >= 4 && changes.length === 0 ? [1, 2, 4] : [1, 2];
-  // Only an operator can end the damage to an only replica (docs/decisions/failures.md#healing).
+  // Only an operator can end the damage to an only replica (docs/internals/decisions/failures.md#healing).
   return counts
     .filter((n) => prng.chance(0.5) && (n > 1 || changes.every(({ kind }) => kind !== "damage")))
     .map((n) => ({ ...prng.pick(BUCKETS), name: `copies${n}`, n }));

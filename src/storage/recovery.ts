@@ -12,8 +12,8 @@
  * that is only in the page cache. References into a segment's blob are replayed without reading it: it was synced
  * before they were written, and a value that is corrupt there is found like any other in a blob.
  *
- * The end of the log (docs/decisions/storage.md): replay stops at the first record that is missing or does not
- * verify. If any later record proves that its sequence had been synced, acknowledged data is damaged and the
+ * The end of the log (docs/internals/decisions/storage.md): replay stops at the first record that is missing or does
+ * not verify. If any later record proves that its sequence had been synced, acknowledged data is damaged and the
  * directory is refused; otherwise it was never acknowledged and the tail is dropped. The zeros that were
  * prepared after the last record end the log in the same way, but do not count as dropped.
  *

@@ -6,7 +6,7 @@
  *   free >= 1.5 x reserve           ok again (hysteresis); on a small disk, five eighths of it
  *
  * The reserve is the space that flush and compaction may still use, so that the store can always shrink again. It
- * replaces a ballast file (docs/decisions/storage.md#disk-reserve), and never exceeds half of the disk.
+ * replaces a ballast file (docs/internals/decisions/storage.md#disk-reserve), and never exceeds half of the disk.
  */
 import { attempt } from "../base/errors.ts";
 import { formatBytes } from "../base/text/rounded.ts";

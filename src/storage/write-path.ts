@@ -7,7 +7,7 @@
  * - One log segment belongs to one memtable. When either is full, both are continued by new ones; the memtable waits,
  *   frozen, for its flush and the segment lives until the flushed table is in the manifest.
  * - A segment that follows one with many large values has a blob. Large values are then written only there, and the
- *   log and the memtable get references (docs/decisions/storage.md#blobs).
+ *   log and the memtable get references (docs/internals/decisions/storage.md#blobs).
  *
  * A memtable is full at a random 75 to 100 % of its size, or all replicas would flush at once.
  */
@@ -116,7 +116,7 @@ export class WritePath {
     );
   }
 
-  /** Large values take half of the active memtable (docs/decisions/load.md#uploads). */
+  /** Large values take half of the active memtable (docs/internals/decisions/load.md#uploads). */
   get isBlobFull(): boolean {
     return this.views.current.active.largeValueBytes >= this.options.memtableBytes / 2;
   }

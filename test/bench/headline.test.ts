@@ -19,7 +19,7 @@ const oneNodes = readResults("one-node.json");
 const [results] = headlines;
 const [oneNode] = oneNodes;
 const readme = pageText("README.md");
-const manual = pageText("docs/figures.md");
+const manual = pageText("docs/reference/figures.md");
 
 test("the manual's table and chart have the results of every row on every processor", () => {
   expect(headlines.length).toBeGreaterThan(1);
@@ -27,7 +27,7 @@ test("the manual's table and chart have the results of every row on every proces
     expect([...new Set(rows.map(({ name }) => name))]).toEqual(suite.rows);
   expect(suite.rows.length).toBeLessThanOrEqual(8);
   expect(manual).toBe(withHeadline(manual, headlines, oneNodes));
-  expect(manual).toContain("(images/ratios.svg)");
+  expect(manual).toContain("(../images/ratios.svg)");
   expect(pageText("docs/images/ratios.svg")).toBe(ratios(headlines).toString());
 });
 
@@ -35,7 +35,7 @@ test("the README's table has one processor, and admits a smoke run", () => {
   expect(readme).toBe(withReadmeTable(readme, headlines));
   expect(readme).toBe(withReadmeTable(readme, headlines.toReversed()));
   expect(readme.match(/hutch on /g)).toHaveLength(1);
-  expect(readme).toContain("(docs/figures.md)");
+  expect(readme).toContain("(docs/reference/figures.md)");
   const smokeRuns = headlines.map((each) => ({ ...each, isSmokeRun: true }));
   expect(withReadmeTable(readme, smokeRuns)).toContain("a smoke run");
   expect(() => withReadmeTable(readme, [])).toThrow("Cannot find the results");

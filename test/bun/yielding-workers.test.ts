@@ -1,4 +1,4 @@
-/** The scheduling class of a real worker's thread, as the kernel reports it (docs/decisions/load.md#yielding). */
+/** The scheduling class of a real worker's thread, as the kernel reports it (docs/internals/decisions/load.md#yielding). */
 import { expect } from "bun:test";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";

@@ -13,8 +13,10 @@ test.each(Object.entries(GENERATED_PAGES))("%s is what `bun run docs` writes", (
   expect(pageText(path)).toBe(generate());
 });
 
-test("docs/commands.md has every option that is not a setting, and every command", () => {
-  const text = pageText("docs/commands.md") + pageText("docs/settings.md").replaceAll("| `", "`--");
+test("docs/reference/commands.md has every option that is not a setting, and every command", () => {
+  const text =
+    pageText("docs/reference/commands.md") +
+    pageText("docs/reference/settings.md").replaceAll("| `", "`--");
   const commands = [...buildProgram().commands].filter((command) => command.name() !== "dev");
   for (const command of commands) {
     commands.push(...command.commands);
@@ -25,14 +27,14 @@ test("docs/commands.md has every option that is not a setting, and every command
   expect(commands.length).toBeGreaterThan(60);
 });
 
-test("docs/bucket-properties.md names the options of `hutch buckets set`", () => {
+test("docs/reference/bucket-properties.md names the options of `hutch buckets set`", () => {
   const buckets = buildProgram().commands.find((command) => command.name() === "buckets")!;
   const { options } = buckets.commands.find((command) => command.name() === "set")!;
   const named = Object.values(PROPERTIES).flatMap(([text]) => text.match(/--[a-z-]+/g) ?? []);
   expect(options.map(({ long }) => long)).toEqual(expect.arrayContaining(named));
 });
 
-test("docs/rest.md has every header of hutch's own that src/http names", () => {
+test("docs/reference/rest.md has every header of hutch's own that src/http names", () => {
   const forBrowsersAndProxies = ["x-accel-buffering", "x-content-type-options", "x-frame-options"];
   const openApiExtensions = ["x-role"];
   const source = [...new Bun.Glob("src/http/**/*.ts").scanSync(ROOT)]
@@ -40,7 +42,7 @@ test("docs/rest.md has every header of hutch's own that src/http names", () => {
     .map((path) => pageText(path).toLowerCase())
     .join("");
   const names = new Set(source.match(/(?<=")x-[a-z-]+(?=")/g));
-  const text = pageText("docs/rest.md").toLowerCase();
+  const text = pageText("docs/reference/rest.md").toLowerCase();
   const missing = [...names].filter((name) => !text.includes(`| \`${name}`));
   expect(missing.toSorted()).toEqual([...forBrowsersAndProxies, ...openApiExtensions].toSorted());
 });

@@ -1,4 +1,4 @@
-/** docs/rest.md is made from the routes, and its examples answer as it says. */
+/** docs/reference/rest.md is made from the routes, and its examples answer as it says. */
 import { describe, expect, test } from "bun:test";
 import { EXAMPLES } from "../../scripts/manual/rest-examples.ts";
 import { restPage } from "../../scripts/manual/rest-doc.ts";
@@ -7,10 +7,10 @@ import { blocksOf, pageText } from "../harness/pages.ts";
 import { testUnless } from "../harness/skips.ts";
 import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
-describe("docs/rest.md", () => {
+describe("docs/reference/rest.md", () => {
   test("is what `bun run docs` makes", () => {
     const page = restPage();
-    expect(pageText("docs/rest.md")).toBe(page);
+    expect(pageText("docs/reference/rest.md")).toBe(page);
     for (const call of Object.keys(EXAMPLES)) expect(page).toContain(call);
   });
 
@@ -20,7 +20,7 @@ describe("docs/rest.md", () => {
       await withDirectory(async (directory) => {
         const walk = new Walk(directory);
         try {
-          await walk.run(blocksOf(pageText("docs/rest.md")));
+          await walk.run(blocksOf(pageText("docs/reference/rest.md")));
           await walk.run(blocksOf(pageText("docs/consistency.md")));
           expect(walk.count).toBeGreaterThan(25);
         } finally {

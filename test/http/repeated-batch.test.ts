@@ -1,11 +1,11 @@
-/** The advice of docs/rest.md for a batch whose operations have failed. */
+/** The advice of docs/reference/rest.md for a batch whose operations have failed. */
 import { expect, test } from "bun:test";
 import { formed } from "../support/sim-requests.ts";
 
 test.each([{}, { strong: true }])(
   "a whole batch under one Idempotency-Key counts once in a bucket with %j",
   async (properties) => {
-    const page = await Bun.file(new URL("../../docs/rest.md", import.meta.url)).text();
+    const page = await Bun.file(new URL("../../docs/reference/rest.md", import.meta.url)).text();
     expect(page).toContain("repeat the whole batch unchanged, under the same `Idempotency-Key`");
     const cluster = formed("repeated batch", { flags: { gcDelayMs: "1h" } });
     const send = (node: number, method: string, path: string, body: object, headers = {}) =>

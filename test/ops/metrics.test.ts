@@ -88,11 +88,11 @@ describe("metrics of a node", () => {
     expect(used.filter((name) => !exported.has(name))).toEqual([]);
   });
 
-  test("docs/metrics.md explains metrics that there are, and all that alerts watch", () => {
+  test("docs/reference/metrics.md explains metrics that there are, and all that alerts watch", () => {
     const plainName = (name: string): string => name.replace(/_(bucket|count|sum)$/, "");
     const exported = new Set([...exportedNames()].map(plainName));
     // `sidecar/operation.test.ts` compares those of the sidecar.
-    const explained = usedNames(fileOf("docs/metrics.md")).filter(
+    const explained = usedNames(fileOf("docs/reference/metrics.md")).filter(
       (name) => !name.startsWith("hutch_sidecar_"),
     );
     expect(explained.filter((name) => !exported.has(name))).toEqual([]);

@@ -43,7 +43,7 @@ test("it starts before its cluster, refuses quickly in a lasting outage, and ser
   expect(await (await side.call("/v1/kv/b/k")).text()).toBe("ok");
   expect(await side.metric('errors_total{code="unavailable"}')).toBe(2);
   const namesIn = (text: string): Set<string> => new Set(text.match(/hutch_sidecar_\w+/g));
-  const page = readFileSync(join(import.meta.dir, "../../docs/metrics.md"), "utf8");
+  const page = readFileSync(join(import.meta.dir, "../../docs/reference/metrics.md"), "utf8");
   expect(namesIn(await (await side.call("/metrics")).text())).toEqual(namesIn(page));
 });
 

@@ -365,7 +365,7 @@ const FILE = /[\w-]+\.md\b|(?<=`[\w./-]*)(?<![\w.-])[\w.-]+\.tsx?(?=`)/g;
 
 /**
  * Notes that lead nowhere: numbers of such lists, and names of pages and sources that are not among `files`. A promise has
- * a name in docs/rules.md.
+ * a name in docs/internals/rules.md.
  */
 export function strayNotes({ path, raw }: SourceText, files: ReadonlySet<string>): string[] {
   const numbers = hits(path, raw, LISTED, "has a number of a list that nobody can look up");

@@ -1,4 +1,4 @@
-/** docs/commands.md, from the commands and their help texts. */
+/** docs/reference/commands.md, from the commands and their help texts. */
 import type { Command, Option } from "commander";
 import { clientCommand } from "../../../src/cli/commands/command-parts.ts";
 import { HutchCommand } from "../../../src/cli/console/hutch-command.ts";

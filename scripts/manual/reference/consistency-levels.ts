@@ -1,4 +1,4 @@
-/** The consistency levels in docs/rest.md. The counts are those that the coordinator computes. */
+/** The consistency levels in docs/reference/rest.md. The counts are those that the coordinator computes. */
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../src/quorum/operation.ts";
 import { LEVELS, type Level, levelConsistency } from "../../../src/quorum/parse-consistency.ts";
 import { type Row, code, problem, table } from "./markdown.ts";
@@ -7,11 +7,11 @@ const MEANINGS: Readonly<Record<Level, string>> = {
   ONE: "The fastest level. A read may be stale.",
   QUORUM: "A majority of the replicas. It is not linearizable.",
   ALL: "The request fails while any replica is down.",
-  STRONG: "Linearizable. Only [strong buckets](strong.md) have this level.",
-  EACH_QUORUM: "A quorum in this cluster and in every [linked cluster](two-data-centres.md).",
+  STRONG: "Linearizable. Only [strong buckets](../strong.md) have this level.",
+  EACH_QUORUM: "A quorum in this cluster and in every [linked cluster](../two-data-centres.md).",
 };
 
-const INTRO = `A consistency level says how many replicas must respond before a request succeeds. A write is sent to all replicas at every level. [Consistency](consistency.md#consistency-levels) says what each level guarantees.
+const INTRO = `A consistency level says how many replicas must respond before a request succeeds. A write is sent to all replicas at every level. [Consistency](../consistency.md#consistency-levels) says what each level guarantees.
 
 A request names its level in the header \`X-Consistency\`, the parameter \`?consistency=\` or the option \`--consistency\`. Otherwise the [bucket property](bucket-properties.md) \`consistency\` applies, which is \`${DEFAULT_BUCKET_PROPERTIES.consistency}\` by default. The name of a level may have any letter case, but explicit counts must be in lower case.
 

@@ -1,4 +1,4 @@
-/** docs/exit-codes.md. The type checker demands a meaning for each exit code. */
+/** docs/reference/exit-codes.md. The type checker demands a meaning for each exit code. */
 import { HutchError, PROCESS_CODES, REST_CODES } from "../../../src/base/errors.ts";
 import { EXIT, exitCodeOf } from "../../../src/cli/console/exit-codes.ts";
 import { codes, page, table } from "./markdown.ts";

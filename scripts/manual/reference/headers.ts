@@ -1,4 +1,4 @@
-/** The headers in docs/rest.md, from the header schemas of the routes and the table of response headers. */
+/** The headers in docs/reference/rest.md, from the header schemas of the routes and the table of response headers. */
 import { RESPONSE_HEADERS } from "../../../src/http/exchange/response-headers.ts";
 import { twinsOf } from "../../../src/http/request/header-schema.ts";
 import { ROUTES } from "../../../src/http/routes.ts";
@@ -7,7 +7,7 @@ import { type Row, code, table } from "./markdown.ts";
 /** Headers that no route declares, because every route reads them or because their names vary. */
 const UNDECLARED: readonly Row[] = [
   ["`X-Meta-NAME`", "", "User metadata, which is stored with the value and returned by reads."],
-  ["`Authorization`", "", "`Bearer TOKEN`, if the cluster has [tokens](security.md#tokens)."],
+  ["`Authorization`", "", "`Bearer TOKEN`, if the cluster has [tokens](../security.md#tokens)."],
   [
     "`Accept`",
     "",
@@ -16,7 +16,7 @@ const UNDECLARED: readonly Row[] = [
   [
     "`X-Patience`",
     "",
-    "In a [coalesced call](decisions/interfaces.md#coalesced-calls) without `X-Timeout`, the milliseconds after which its client gives up. It limits only how long the request [waits in a queue](limits.md#where-a-request-waits).",
+    "In a [coalesced call](../internals/decisions/interfaces.md#coalesced-calls) without `X-Timeout`, the milliseconds after which its client gives up. It limits only how long the request [waits in a queue](limits.md#where-a-request-waits).",
   ],
   [
     "`X-Dry-Run`",
@@ -28,14 +28,14 @@ const UNDECLARED: readonly Row[] = [
 
 /** The OpenAPI document describes these in full. The page shows the first sentences, and links to the rest. */
 const EXPLAINED: Readonly<Record<string, readonly [sentenceCount: number, link: string]>> = {
-  "x-session": [1, "[sessions](consistency.md#sessions)"],
-  "if-match": [2, "[conditional writes](consistency.md#conditional-writes)"],
-  "x-max-staleness": [1, "[bounded staleness](consistency.md#hot-keys-and-bounded-staleness)"],
+  "x-session": [1, "[sessions](../consistency.md#sessions)"],
+  "if-match": [2, "[conditional writes](../consistency.md#conditional-writes)"],
+  "x-max-staleness": [1, "[bounded staleness](../consistency.md#hot-keys-and-bounded-staleness)"],
   "x-causal-context": [
     3,
-    "[conflicts](consistency.md#conflicts-siblings-last-write-wins-and-blind-writes)",
+    "[conflicts](../consistency.md#conflicts-siblings-last-write-wins-and-blind-writes)",
   ],
-  "idempotency-key": [1, "[duplicate writes](consistency.md#duplicate-writes)"],
+  "idempotency-key": [1, "[duplicate writes](../consistency.md#duplicate-writes)"],
 };
 
 /** Headers that few applications send or read end their table. */

@@ -1,4 +1,4 @@
-/** docs/limits.md. The figures come from the constants that the code enforces; a new limit needs a row here. */
+/** docs/reference/limits.md. The figures come from the constants that the code enforces; a new limit needs a row here. */
 import * as workers from "../../../src/adapters/workers/kv-namespace.ts";
 import { BUCKET_NAME } from "../../../src/base/bucket-name.ts";
 import { SERIES_MAX } from "../../../src/base/telemetry/metrics.ts";
@@ -118,17 +118,17 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   Buckets: [
     ["bucket name", code(BUCKET_NAME.source), problem("bad-bucket")],
     ["buckets with properties other than the defaults", count(buckets.CONFIGURED_BUCKETS_MAX), problem("too-many-buckets")],
-    ["buckets with such properties, before a first Redis write [makes one strong](from-redis.md#choose-a-bucket)", count(buckets.AUTOMATIC_BUCKETS_MAX), problem("too-many-buckets")],
+    ["buckets with such properties, before a first Redis write [makes one strong](../from-redis.md#choose-a-bucket)", count(buckets.AUTOMATIC_BUCKETS_MAX), problem("too-many-buckets")],
     ["buckets in `GET /v1/buckets`", count(buckets.LISTED_BUCKETS_MAX), "a further bucket works, but only `?complete=1` and backups list it"],
     ["buckets in `hutch_bucket_keys` and `hutch_bucket_bytes`", count(METERED_BUCKETS_MAX), "the smaller buckets are left out"],
     ["bucket deletions within `gc-delay`", count(buckets.DELETED_BUCKETS_MAX), problem("too-many-buckets")],
-    ["all caches of a node", `${count(CACHES_MAX)} caches, and ${size(SETTINGS.cacheBytes.default)} (\`cache-bytes\`); only [a share of \`memory-limit\`](caches.md#memory) is guaranteed`, `a cache that does not fit is ${problem("bad-property")}; a node without memory for one more cache refuses its writes with ${problem("cache-full")}`],
+    ["all caches of a node", `${count(CACHES_MAX)} caches, and ${size(SETTINGS.cacheBytes.default)} (\`cache-bytes\`); only [a share of \`memory-limit\`](../caches.md#memory) is guaranteed`, `a cache that does not fit is ${problem("bad-property")}; a node without memory for one more cache refuses its writes with ${problem("cache-full")}`],
   ],
   "HTTP requests": [
     ["duration of a request without `X-Timeout`, not counting the time that an [expensive call waits](#where-a-request-waits)", `${duration(SETTINGS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
     ["`X-Timeout`", `${duration(SETTINGS.requestTimeoutMaxMs.default)} (\`request-timeout-max\`)`, problem("bad-timeout")],
     ["time in which a retry is recognised", duration(IDEMPOTENCY_WINDOW_MS), "the retry may be applied as a new write"],
-    ["unfinished or refused writes whose [claims](decisions/writes.md#claims) a node remembers", count(CLAIMED_WRITES_MAX), "the oldest are forgotten, and retries then wait for the silent nodes that had begun them"],
+    ["unfinished or refused writes whose [claims](../internals/decisions/writes.md#claims) a node remembers", count(CLAIMED_WRITES_MAX), "the oldest are forgotten, and retries then wait for the silent nodes that had begun them"],
     ["idle connection", `${duration(SETTINGS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
     ["URL and headers together", "16 KiB, a limit of Bun's HTTP server", "HTTP 431"],
     ["query parameters", String(http.queryParametersMax), BAD_REQUEST],
@@ -165,9 +165,9 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["subscriptions over HTTP at once", `${SUBSCRIBERS_MAX}; half for one token`, OVERLOADED],
     ["live feeds of the dashboard at once", `${LISTENERS_MAX}; half for one token`, OVERLOADED],
     ["deletions by prefix at once", String(deletion.DELETIONS_RUNNING_MAX), OVERLOADED],
-    ["deletions by prefix that [wait for a member](tenants.md#while-a-member-is-down)", count(deletion.DELETIONS_WAITING_MAX), "a further job deletes the keys that it can list, and fails"],
+    ["deletions by prefix that [wait for a member](../tenants.md#while-a-member-is-down)", count(deletion.DELETIONS_WAITING_MAX), "a further job deletes the keys that it can list, and fails"],
     ["ended deletions by prefix that are remembered", String(deletion.DELETIONS_KEPT_MAX), "the oldest job that has ended is forgotten"],
-    ["deletion by prefix of keys that go [one by one](tenants.md#delete-many-keys)", `${count(deletion.DELETED_KEYS_PER_SECOND)} keys a second`, "the jobs wait"],
+    ["deletion by prefix of keys that go [one by one](../tenants.md#delete-many-keys)", `${count(deletion.DELETED_KEYS_PER_SECOND)} keys a second`, "the jobs wait"],
     ["keys that the dry run of a deletion counts", count(deletion.DELETION_COUNTED_KEYS_MAX), "the count is marked as not exact"],
     ["administrative jobs at once", String(JOBS_MAX), OVERLOADED],
     ["nodes asked for their figures or findings", `${SURVEYED_PER_SECOND_MAX} a second on average`, "a larger cluster reuses the last responses, for 16 s at 1,000 nodes"],
@@ -188,15 +188,15 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["memory of a script and its reply", "the free memory below 80 % of `memory-limit`; a joined string counts twice, and a reply five times", `${REDIS_ERROR}, and nothing is stored`],
     ["commands and values above 64 KiB", "the memory left under `memory-limit`; an unanswered command counts five times", `${REDIS_ERROR}, or HTTP 503`],
     ["Lua script", `${size(SCRIPT_LENGTH_MAX)} of source and ${lua.DEPTH_MAX} nested calls`, REDIS_ERROR],
-    ["scripts that a node caches", `${count(SCRIPTS_MAX)}, within [a share of \`memory-limit\`](caches.md#memory)`, "the oldest is evicted"],
+    ["scripts that a node caches", `${count(SCRIPTS_MAX)}, within [a share of \`memory-limit\`](../caches.md#memory)`, "the oldest is evicted"],
     ["transaction", `${count(transaction.QUEUED_MAX)} commands and ${size(transaction.QUEUED_BYTES_MAX)}`, "`EXEC` discards it"],
     ["commands that wait while their client reads no replies", `${size(BACKLOG_BYTES_MAX)}, which count twice against \`memory-limit\``, "the node stops reading, and logs `redis_pipeline_stalled`"],
     ["pipeline or transaction over HTTP", `a body of ${size(http.batchBytesMax)}, or of the bucket's \`value-bytes-max\` if that is more`, TOO_LARGE],
     ["transactions and HTTP pipelines that gather large replies at once", `one above ${size(gathered.SMALL_BYTES_MAX)}`, "the others wait"],
     ["keys in `WATCH`", String(transaction.WATCHED_MAX), REDIS_ERROR],
     ["keys in the reply to `KEYS`", count(manyKeys.KEYS_MAX), `${REDIS_ERROR}; use \`SCAN\``],
-    ["open `SCAN` cursors on a node", count(CURSORS_MAX), "the oldest scan has to start again, unless its cursor [stays valid](from-redis.md#scans)"],
-    ["names that `SCAN` reads ahead", `${count(PAGE_KEYS)} for one scan, for ${AHEAD_MS_MAX / 1000} s; ${size(AHEAD_BYTES_MAX)} on a node, within [a share of \`memory-limit\`](caches.md#memory)`, "further scans list each page by itself, which is slower"],
+    ["open `SCAN` cursors on a node", count(CURSORS_MAX), "the oldest scan has to start again, unless its cursor [stays valid](../from-redis.md#scans)"],
+    ["names that `SCAN` reads ahead", `${count(PAGE_KEYS)} for one scan, for ${AHEAD_MS_MAX / 1000} s; ${size(AHEAD_BYTES_MAX)} on a node, within [a share of \`memory-limit\`](../caches.md#memory)`, "further scans list each page by itself, which is slower"],
     ["connections to the Redis port of a node", `${count(CLIENTS_MAX)}, or fewer if file descriptors run short`, REDIS_ERROR],
     ["pub/sub message and channel name", `${size(MESSAGE_BYTES_MAX)} and ${size(CHANNEL_BYTES_MAX)}`, REDIS_ERROR],
     ["subscriptions on a node", `${count(channels.SUBSCRIPTIONS_MAX)}, with ${size(channels.WILDCARD_BYTES_MAX)} of patterns after their fixed prefixes`, REDIS_ERROR],
@@ -212,10 +212,10 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["layout versions in use at once", `${ACTIVE_LAYOUTS_MAX}; more for a change that goes on without a failed node`, problem("layout-conflict")],
     ["hints on a node", `${size(SETTINGS.hintBytesMax.default)} for one target (\`hint-bytes-max\`), ${size(HINTS_BYTES_MAX)} in all`, "no further hints are kept, and anti-entropy repairs the replica"],
     ["downtime for which new hints are kept", `${duration(SETTINGS.hintWindowMs.default)} (\`hint-window\`, and at most \`hint-ttl\`)`, "the same"],
-    ["[quarantined values](runbooks.md#quarantined-values) on a node", `${count(SUSPECTS_COUNT_MAX)} keys or ${size(SUSPECTS_BYTES_MAX)}, for ${duration(SUSPECTS_KEPT_MS)}`, "further values stay on their sender; beyond half of the limit, a node that is rebuilding or healing discards values of its own that no quorum can have acknowledged"],
+    ["[quarantined values](../runbooks.md#quarantined-values) on a node", `${count(SUSPECTS_COUNT_MAX)} keys or ${size(SUSPECTS_BYTES_MAX)}, for ${duration(SUSPECTS_KEPT_MS)}`, "further values stay on their sender; beyond half of the limit, a node that is rebuilding or healing discards values of its own that no quorum can have acknowledged"],
     ["downtime of a node before it holds up the collection of tombstones", `about ${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, "deleted and expired keys keep their disk space until the node returns or is removed"],
     ["history that a watch can replay", `${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, problem("too-old")],
-    ["skew from the majority's clock", `${duration(SETTINGS.driftMaxMs.default)} (\`drift-max\`)`, `a node that a majority contradicts is [out of service](runbooks.md#clock-skew), and responds with ${code("clock-skew")}`],
+    ["skew from the majority's clock", `${duration(SETTINGS.driftMaxMs.default)} (\`drift-max\`)`, `a node that a majority contradicts is [out of service](../runbooks.md#clock-skew), and responds with ${code("clock-skew")}`],
     ["snapshots on a node", String(SNAPSHOTS_MAX), problem("snapshot-conflict")],
     ["access tokens", `${count(TOKENS_MAX)}, each with ${SCOPES_MAX} scopes`, "the token file is refused"],
     ["cluster keys", String(keyRing.KEYS_MAX), "`hutch keys install` is refused"],
@@ -241,11 +241,11 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
 
 // prettier-ignore
 const WAITS = [
-  ["CPU time, if the call is [expensive](decisions/load.md#heavy-calls)", `${BUDGET_MS.min} to ${BUDGET_MS.max} ms of work`, `${count(HEAVY_WAITING_MAX.calls)} calls or ${size(HEAVY_WAITING_MAX.bytes)}`, duration(HEAVY_PATIENCE_MS), "`hutch_heavy_calls_waiting`"],
-  ["a slot of [admission control](decisions/load.md#admission-control)", "adapts to the node's speed", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, "three quarters of its timeout", "`hutch_admission_waiting`, which includes the row above"],
+  ["CPU time, if the call is [expensive](../internals/decisions/load.md#heavy-calls)", `${BUDGET_MS.min} to ${BUDGET_MS.max} ms of work`, `${count(HEAVY_WAITING_MAX.calls)} calls or ${size(HEAVY_WAITING_MAX.bytes)}`, duration(HEAVY_PATIENCE_MS), "`hutch_heavy_calls_waiting`"],
+  ["a slot of [admission control](../internals/decisions/load.md#admission-control)", "adapts to the node's speed", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, "three quarters of its timeout", "`hutch_admission_waiting`, which includes the row above"],
   ["memory for a page of a listing", `an eighth of the memory limit, at most ${size(SCAN_BYTES_MAX)}`, "the admitted listings", `${duration(HEAVY_PATIENCE_MS)} for the first page under \`/v1/kv\`; otherwise no limit`, "`hutch_scans_waiting`"],
-  ["memory to [read a large value](decisions/load.md#large-reads), or to write beside one", "an eighth of the memory limit for each", "the admitted requests", "three quarters of a read's timeout; the timeout of a write", ""],
-  [`its turn to [rewrite a value](decisions/load.md#small-commands-on-large-values) above ${size(SMALL_REWRITE_BYTES_MAX)}: a Redis command, a PATCH or a touch`, `${size(REWRITING_BYTES_MAX)} of values`, `${count(SLOTLESS_REWRITES_MAX)}; further ones keep their slots of admission control`, `${duration(HEAVY_PATIENCE_MS)}; a Redis command waits until its client leaves`, ""],
+  ["memory to [read a large value](../internals/decisions/load.md#large-reads), or to write beside one", "an eighth of the memory limit for each", "the admitted requests", "three quarters of a read's timeout; the timeout of a write", ""],
+  [`its turn to [rewrite a value](../internals/decisions/load.md#small-commands-on-large-values) above ${size(SMALL_REWRITE_BYTES_MAX)}: a Redis command, a PATCH or a touch`, `${size(REWRITING_BYTES_MAX)} of values`, `${count(SLOTLESS_REWRITES_MAX)}; further ones keep their slots of admission control`, `${duration(HEAVY_PATIENCE_MS)}; a Redis command waits until its client leaves`, ""],
   ["its own refusal, during a flood", "", `${count(held.HELD_MAX.refusals)} refusals or ${size(held.HELD_MAX.bytes)}; further ones are sent at once`, `${duration(held.HELD_MS.min)} to ${duration(held.HELD_MS.max)}`, "`hutch_admission_refusals_held`"],
 ];
 

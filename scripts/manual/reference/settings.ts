@@ -1,4 +1,4 @@
-/** docs/settings.md, from the table in `src/config.ts`. */
+/** docs/reference/settings.md, from the table in `src/config.ts`. */
 import {
   type AnySetting,
   SETTINGS,

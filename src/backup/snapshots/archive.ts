@@ -1,5 +1,5 @@
 /**
- * The node snapshots in a place (docs/decisions/backups.md#uploaded-snapshots).
+ * The node snapshots in a place (docs/internals/decisions/backups.md#uploaded-snapshots).
  *
  *   node-snapshots/NAME/n1.manifest      written last, and named after the first node of its upload
  *   node-snapshots/NAME/n1.pending       the objects that an upload in progress needs

@@ -1,6 +1,6 @@
 /**
- * The fair, weighted semaphore in which requests wait (docs/limits.md#where-a-request-waits). Its `Permits` count what
- * is handed out: slots, milliseconds or bytes.
+ * The fair, weighted semaphore in which requests wait (docs/reference/limits.md#where-a-request-waits). Its `Permits`
+ * count what is handed out: slots, milliseconds or bytes.
  *
  * Invariants:
  * - A claim is granted or refused exactly once.

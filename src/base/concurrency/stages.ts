@@ -1,6 +1,6 @@
 /**
  * Execution stages, as in Seastar: the work that arrives during one turn of the event loop is listed, and passes each
- * stage together at the end of the turn (docs/decisions/load.md#stages).
+ * stage together at the end of the turn (docs/internals/decisions/load.md#stages).
  *
  *   reply     tell the operations of the replies from all links, which lets them respond to their clients
  *   receive   decode the messages of peers, and route the writes that they have forwarded

@@ -1,6 +1,6 @@
 /**
- * A batch of HTTP requests for single keys, and its responses (docs/decisions/interfaces.md). Both bodies consist of
- * groups. A request has one, and a response has one for each set of items that ended together.
+ * A batch of HTTP requests for single keys, and its responses (docs/internals/decisions/interfaces.md). Both bodies
+ * consist of groups. A request has one, and a response has one for each set of items that ended together.
  *
  *   group = a JSON array of heads, on one line | the bodies of these heads, without separators
  *

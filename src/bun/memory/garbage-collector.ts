@@ -1,5 +1,5 @@
 /**
- * Decides when the garbage of a node's event loop is collected (docs/decisions/load.md#garbage).
+ * Decides when the garbage of a node's event loop is collected (docs/internals/decisions/load.md#garbage).
  *
  * The runtime counts mapped SSTables as heap, and waits until the heap has grown by a share of its size. Left to
  * itself, a node with much data would therefore keep gigabytes of garbage. These rules ignore the maps:

@@ -3,7 +3,7 @@
  *
  * A message is written at once. A sender of many batches the messages of one turn of the event loop
  * (`cluster/peers/peer-flush.ts`): many small responses cost one system call and one HTTP/2 frame
- * then (docs/decisions/interfaces.md#peer-links).
+ * then (docs/internals/decisions/interfaces.md#peer-links).
  */
 import type { Link, LinkEvents } from "../../ports/transport.ts";
 import { MESSAGE_BYTES_MAX } from "../../ports/transport.ts";

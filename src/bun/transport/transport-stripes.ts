@@ -1,6 +1,7 @@
 /**
  * The bytes of the connecting side, striped over several HTTP/2 streams of the link's connection. `Bun.serve` has a
- * fixed receive window of 1 MiB per stream, so one stream is slow at a distance (docs/decisions/interfaces.md).
+ * fixed receive window of 1 MiB per stream, so one stream is slow at a distance
+ * (docs/internals/decisions/interfaces.md).
  *
  * Invariant: byte `n` of the link travels on stream `floor(n / STRIPE_BYTES) % STRIPED_STREAMS`, where stream 0 is the
  * link's own request. Both sides count bytes, so a stripe needs no header. The receiver reads only the stream whose

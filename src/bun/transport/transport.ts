@@ -1,5 +1,6 @@
 /**
- * Links between nodes over HTTP/2, and datagrams on the same port number (docs/decisions/interfaces.md#peer-links).
+ * Links between nodes over HTTP/2, and datagrams on the same port number
+ * (docs/internals/decisions/interfaces.md#peer-links).
  *
  *   const { transport, datagrams } = await bindPeerPorts({ hostname: "127.0.0.1", port: 7947, logger });
  *

@@ -1,6 +1,6 @@
 /**
  * Lets a worker's job run only on cores that nothing else wants, for as long as that is harmless
- * (docs/decisions/load.md#yielding). The event loop does the checks, because a starved worker cannot.
+ * (docs/internals/decisions/load.md#yielding). The event loop does the checks, because a starved worker cannot.
  *
  * Invariant: the thread has normal priority between jobs, one check after its job has become urgent, and four checks
  * after it has begun to starve. It does not begin to yield on a busy host: a starved thread may hold a lock that the

@@ -1,5 +1,5 @@
 /**
- * `hutch snapshot restore`: a backup into a cluster (docs/decisions/backups.md#restores).
+ * `hutch snapshot restore`: a backup into a cluster (docs/internals/decisions/backups.md#restores).
  *
  *   choose the backup -> plan -> verify its files -> preview, unless it is a plain restore -> ask -> apply
  *

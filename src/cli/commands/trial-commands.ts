@@ -77,7 +77,7 @@ export const TRIAL_COMMANDS: Commands = {
       .option("--faults <KINDS>", "all, none, or some of --list-faults, with commas")
       .option("--changes <KINDS>", "layout changes: all, none, or some")
       .option("--set <SETTING=VALUE>", "a setting of the nodes; may be repeated", oneMore)
-      .option("--workload <FILE>", "buckets and client operations (docs/simulator.md)")
+      .option("--workload <FILE>", "buckets and client operations (docs/internals/simulator.md)")
       .optionsGroup("Output:")
       .option("--shrink", "find the smallest plan with the same failure")
       .option("--save <DIR>", "save every plan here; failed ones go to .hutch/sim otherwise")

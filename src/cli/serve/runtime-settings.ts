@@ -1,7 +1,8 @@
 /**
  * Settings that Bun reads when its process starts and at no other time. `hutch serve` gives them to
  * itself: the process becomes the same program once more (`execve`), with the same process id,
- * files and parent, some 20 ms later. The user's own values are kept (docs/decisions/load.md#compiler-settings).
+ * files and parent, some 20 ms later. The user's own values are kept
+ * (docs/internals/decisions/load.md#compiler-settings).
  */
 import { BUILD, type Build } from "../../base/build.ts";
 import { messageOf } from "../../base/errors.ts";

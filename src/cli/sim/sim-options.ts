@@ -219,7 +219,7 @@ const CONSISTENCY_DEFAULT = "QUORUM";
 type Issues = readonly { readonly path: readonly PropertyKey[]; readonly message: string }[];
 
 /**
- * A file of `--workload` (docs/simulator.md), checked as a node would check it: a workload that
+ * A file of `--workload` (docs/internals/simulator.md), checked as a node would check it: a workload that
  * nodes reject would fail every run, and say nothing about nodes.
  *
  * @throws HutchError `usage`, one line for each thing that is wrong

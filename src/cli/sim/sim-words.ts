@@ -1,8 +1,8 @@
 /** The vocabulary of `hutch sim`: the invariants, each with a sentence for people, and kinds as options. */
 
 /**
- * By the identifiers that violations carry. `hutch sim --json` prints these, so they must not change. docs/rules.md
- * relates them to the names of the invariants.
+ * By the identifiers that violations carry. `hutch sim --json` prints these, so they must not change.
+ * docs/internals/rules.md relates them to the names of the invariants.
  */
 export const INVARIANTS: Readonly<Record<string, string>> = {
   "served page":

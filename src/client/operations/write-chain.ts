@@ -1,6 +1,6 @@
 /**
  * Sends the PUTs and DELETEs that wait for each other in one batch, which the node runs in order
- * (docs/decisions/interfaces.md#coalesced-calls).
+ * (docs/internals/decisions/interfaces.md#coalesced-calls).
  *
  *   the first write's turn   the batch is sent, once
  *   each write's turn        it ends with its response if that is a success, and is otherwise sent alone

@@ -36,7 +36,10 @@ const HEDGES_MAX = 2;
 const BODY_SILENT_MS_MAX = 1000;
 /** So many reads, or writes, are in flight to a node without any delay. Further ones are coalesced. */
 const FEW = 4;
-/** A node notices a pause of this length, and then looks for retries (docs/decisions/writes.md#first-attempts). */
+/**
+ * A node notices a pause of this length, and then looks for retries
+ * (docs/internals/decisions/writes.md#first-attempts).
+ */
 const MOVE_MS_MIN = 1000;
 /** The node's default timeout. A shorter one has to be sent with the request. */
 const NODE_TIMEOUT_MS = 2000;

@@ -1,6 +1,6 @@
 /**
  * Limits the calls that run at once, and the bytes of their bodies; the others wait in order. A burst therefore takes
- * longer instead of failing (docs/decisions/interfaces.md#client-queues).
+ * longer instead of failing (docs/internals/decisions/interfaces.md#client-queues).
  *
  * Invariant: each call that has entered, or whose `begin` was called, leaves once.
  */

@@ -1,6 +1,6 @@
 /**
  * The progress of a client's requests to one node. They share the line and the node, so a request is not silent while
- * those ahead of it get responses, or pieces of them (docs/decisions/interfaces.md#slow-lines).
+ * those ahead of it get responses, or pieces of them (docs/internals/decisions/interfaces.md#slow-lines).
  *
  * Invariant: the progress of a later cohort does not count for an earlier one, so a lost request also ends in a client
  * that is never idle.

@@ -1,6 +1,6 @@
 /**
  * Gathers the calls for one node until the end of the event loop's turn, and sends them in batches
- * (docs/decisions/interfaces.md#coalesced-calls).
+ * (docs/internals/decisions/interfaces.md#coalesced-calls).
  *
  * Invariant: a call gets the response or the error that it would get alone. It is told to go alone only if the batch
  * has had no effect for it.

@@ -1,5 +1,5 @@
 /**
- * The one decision after a failed attempt, as a pure function (docs/decisions/interfaces.md#client-queues).
+ * The one decision after a failed attempt, as a pure function (docs/internals/decisions/interfaces.md#client-queues).
  *
  *   failure                                       the next attempt                    counts against
  *   `retry: "no"`, or a stream that has begun     none

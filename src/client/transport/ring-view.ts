@@ -84,7 +84,7 @@ export class RingView {
   /** @param isWhole reads the ring also if the layout is unchanged, for the nodes that have moved or returned */
   async refresh(isWhole?: boolean): Promise<void> {
     this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
-    // The shapes are those of docs/rest.md; the responses come from nodes.
+    // The shapes are those of docs/reference/rest.md; the responses come from nodes.
     const cluster = (await this.#read("/v1/cluster")) as { id?: string; layoutVersion: number };
     const tag = clusterTagOf(cluster.id ?? "");
     if (cluster.layoutVersion !== this.layoutVersion || tag !== this.#cluster || isWhole)

@@ -99,7 +99,7 @@ function listedKey({ key, keyB64, etag, size, expiresAt, siblings, crdt }: Liste
 
 /** Reads a page. With `isWhole`, a page that misses part of the bucket is requested again. */
 export async function readPage(response: Response, isWhole: boolean): Promise<PageJson> {
-  // The shape is that of docs/rest.md; the response comes from a node.
+  // The shape is that of docs/reference/rest.md; the response comes from a node.
   const page = (await readJson(response)) as PageJson;
   const keys = listIn<ListedJson>(page, "keys");
   const isKnown = ({ siblings }: ListedJson): boolean =>

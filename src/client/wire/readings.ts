@@ -228,7 +228,7 @@ export function bytesOfBase64url(text: string, status = 200): Uint8Array {
 /** The list of objects called `name`. */
 export function listIn<Item extends object>(json: unknown, name: string, status = 200): Item[] {
   const list = (json as Readonly<Record<string, unknown>> | null)?.[name];
-  // The objects have the shape in docs/rest.md, because the response comes from a node.
+  // The objects have the shape in docs/reference/rest.md, because the response comes from a node.
   if (isList(list)) return list as Item[];
   throw unreadable(`it has no list of ${name}`, status);
 }

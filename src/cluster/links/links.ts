@@ -1,6 +1,6 @@
 /**
- * Active-active replication of buckets between clusters (docs/decisions/buckets.md). Each cluster works independently,
- * and the clusters exchange their states.
+ * Active-active replication of buckets between clusters (docs/internals/decisions/buckets.md). Each cluster works
+ * independently, and the clusters exchange their states.
  *
  *   link-table.ts     the running links
  *   far-cluster.ts    whether the other cluster is reachable, and its bucket is compatible

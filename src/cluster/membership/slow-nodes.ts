@@ -1,5 +1,5 @@
 /**
- * Asks a node that is slow, far or lossy to stand aside (docs/decisions/failures.md#slow-nodes).
+ * Asks a node that is slow, far or lossy to stand aside (docs/internals/decisions/failures.md#slow-nodes).
  *
  *   a reply to a write is late     ask that node, with this node's own delay and that of its network
  *   a ping of gossip is lost       the same, so that the first writes after an idle time avoid a lossy node

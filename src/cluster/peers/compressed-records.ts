@@ -1,5 +1,6 @@
 /**
- * A link sends a large record as the sender's blob has compressed it (docs/decisions/interfaces.md#compressed-records).
+ * A link sends a large record as the sender's blob has compressed it
+ * (docs/internals/decisions/interfaces.md#compressed-records).
  *
  * Invariant: the unanswered compressed records of a link have at most `PLAIN_BYTES_MAX` when they are decompressed.
  * Further ones are sent plain, so the queues and the flow control of the link bound them. A batch with more is refused.

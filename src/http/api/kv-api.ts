@@ -1,7 +1,7 @@
 /**
  * The interface that the REST API needs from a node. `node.ts` hands it `ClientRequests`.
  *
- * All methods throw `HutchError` with the codes of docs/rest.md. `read` returns synchronously when
+ * All methods throw `HutchError` with the codes of docs/reference/rest.md. `read` returns synchronously when
  * the data is at hand (no promise on the hot path).
  */
 import type { RestoreCounts } from "../../administration/restore.ts";

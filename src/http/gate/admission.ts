@@ -1,5 +1,5 @@
 /**
- * Admission control for the requests of clients, on every interface (docs/decisions/load.md). Peers, gossip,
+ * Admission control for the requests of clients, on every interface (docs/internals/decisions/load.md). Peers, gossip,
  * health checks and administration do not pass here, so they go first.
  *
  *   below the limit (`concurrency-limit.ts`)   the request runs

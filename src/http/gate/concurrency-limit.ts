@@ -1,5 +1,5 @@
 /**
- * The limit on a node's operations in flight (docs/decisions/load.md#admission-control). By Little's law an
+ * The limit on a node's operations in flight (docs/internals/decisions/load.md#admission-control). By Little's law an
  * operation takes (operations in flight) / (operations that end in a millisecond). That is known
  * before the slow ones have ended, and it needs no tuning for a machine:
  *

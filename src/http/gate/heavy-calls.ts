@@ -1,6 +1,7 @@
 /**
- * Admission in time instead of requests (docs/decisions/load.md#heavy-calls). Expensive calls wait here, before they
- * take a slot of `admission.ts`, so that only a few milliseconds of their work are in flight however many there are.
+ * Admission in time instead of requests (docs/internals/decisions/load.md#heavy-calls). Expensive calls wait here,
+ * before they take a slot of `admission.ts`, so that only a few milliseconds of their work are in flight however many
+ * there are.
  *
  * A *lane* has the calls of one kind, token and bucket. Each call reports its cost (`quorum/call-cost.ts`), and the
  * next one is expected to cost as much as the recent ones.

@@ -1,7 +1,7 @@
 /**
  * Bounds the sum of the replies that transactions and HTTP pipelines gather before they send them together
- * (docs/decisions/interfaces.md). Each keeps `SMALL_BYTES_MAX` freely. Beyond that it needs the node's one turn
- * for large replies, and waits for it in order of arrival. A transaction that writes stops waiting when its client
+ * (docs/internals/decisions/interfaces.md). Each keeps `SMALL_BYTES_MAX` freely. Beyond that it needs the node's one
+ * turn for large replies, and waits for it in order of arrival. A transaction that writes stops waiting when its client
  * leaves, because it could undo later writes. Only the memory guard bounds its reads then.
  *
  * Invariant: the holder of the turn never waits for another transaction, so every wait ends. Each waiter is an

@@ -1,6 +1,7 @@
 /**
- * Paces one client's commands that change a stored value (docs/decisions/load.md#small-commands-on-large-values). One
- * on a small value begins at once. One on a large value waits for the node's budget, as soon as its size is known.
+ * Paces one client's commands that change a stored value
+ * (docs/internals/decisions/load.md#small-commands-on-large-values). One on a small value begins at once. One on a
+ * large value waits for the node's budget, as soon as its size is known.
  *
  * Invariant: no command waits after its client has left. It could undo a write that was acknowledged meanwhile.
  */

@@ -1,6 +1,6 @@
 /**
  * Siblings that are collections of one type, as one collection. In a linked bucket each cluster has acknowledged its
- * own sibling, so a command must not drop it (docs/decisions/interfaces.md#redis-and-siblings).
+ * own sibling, so a command must not drop it (docs/internals/decisions/interfaces.md#redis-and-siblings).
  *
  * The result has every member of every sibling, and it depends only on the siblings, so all clusters compute the same.
  * A member that only one side has removed is therefore back.

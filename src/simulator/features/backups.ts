@@ -185,7 +185,7 @@ export class Backups implements WorkloadRun {
 
   /**
    * Restores the shared bucket into a new one. A bucket that existed when a node lost its floors would rightly skip the
-   * older keys (docs/decisions/backups.md#restores).
+   * older keys (docs/internals/decisions/backups.md#restores).
    */
   #checkRestore(point: Point): void {
     const client = this.#client;

@@ -1,5 +1,6 @@
 /**
- * Lets several stores share one compression of a large value (docs/decisions/interfaces.md#compressed-records). The
+ * Lets several stores share one compression of a large value
+ * (docs/internals/decisions/interfaces.md#compressed-records). The
  * *content* of a value is its compressed form in a blob (`table/compression.ts`).
  *
  * Invariant: a content belongs to the very array that it was made from, or that was made from it. A merged or

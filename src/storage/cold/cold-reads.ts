@@ -1,5 +1,5 @@
 /**
- * Keeps reads from blocking the event loop on the disk (docs/decisions/storage.md#cold-reads).
+ * Keeps reads from blocking the event loop on the disk (docs/internals/decisions/storage.md#cold-reads).
  *
  * A reader first tries its read with a `CacheProbe`, which stops it before bytes that the page cache lacks. It waits
  * for these and tries again: a lookup may need a piece of an index, then a block, then a blob. Waiting is only a hint.

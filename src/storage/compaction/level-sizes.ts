@@ -1,6 +1,6 @@
 /**
  * How large each level and its tables should be. The sizes are derived from the last level up, so that it always holds
- * about four fifths of the data (docs/decisions/storage.md#compaction).
+ * about four fifths of the data (docs/internals/decisions/storage.md#compaction).
  *
  *   target(last) = the bytes of the largest level          target(i) = target(i + 1) / growth
  *

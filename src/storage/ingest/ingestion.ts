@@ -1,6 +1,6 @@
 /**
  * Ingestion: sorted entries go straight into an SSTable of a deep level, without write-ahead log, memtable and the
- * compactions on the way down (docs/decisions/layout.md#shipping).
+ * compactions on the way down (docs/internals/decisions/layout.md#shipping).
  *
  *   load      the event loop copies encoded entries into the table's memory
  *   fill      a worker decodes them, and takes one only if a snapshot has no entry of its key, not even a delete entry

@@ -13,7 +13,7 @@
  *
  * `durable sequence` distinguishes corruption from a torn tail: it is the highest sequence that had been synced when
  * the record was appended. A damaged record at sequence s was acknowledged only if some later record proves durable >=
- * s (docs/decisions/storage.md#torn-logs).
+ * s (docs/internals/decisions/storage.md#torn-logs).
  */
 import { equalBytes, hex } from "../../base/bytes.ts";
 import { ByteReader, readU32 } from "../../base/encoding/byte-reader.ts";

@@ -5,7 +5,7 @@
  *                          ^ bytes     ^ fileBytes
  *
  * A write that grows a file makes the next fdatasync write the file's metadata too. A write over zeros does not, so the
- * file grows in steps, and only the first commit of each step pays for that (docs/decisions/storage.md).
+ * file grows in steps, and only the first commit of each step pays for that (docs/internals/decisions/storage.md).
  *
  * Invariants:
  * - the file holds only zeros behind `bytes`, except between a failed `write` and `cutBack`;

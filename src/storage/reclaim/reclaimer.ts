@@ -1,5 +1,5 @@
 /**
- * Returns dead bytes to the file system, by one rule (docs/decisions/storage.md#dead-bytes).
+ * Returns dead bytes to the file system, by one rule (docs/internals/decisions/storage.md#dead-bytes).
  *
  *   a tenth of the store is dead -> flush the memtable, if it hides some of that
  *                                -> merge all levels, if most of it lies in tables

@@ -1,4 +1,4 @@
-/** Every way in which a cell differs from "the operation works". docs/kinds-of-bucket.md shows this table. */
+/** Every way in which a cell differs from "the operation works". docs/reference/kinds-of-bucket.md shows this table. */
 import type { BucketName } from "./buckets.ts";
 import { OK } from "./cell.ts";
 import type { InterfaceName } from "./interfaces.ts";

@@ -1,4 +1,4 @@
-/** The tables of docs/kinds-of-bucket.md, made of those of the matrix. `bun run docs` writes them. */
+/** The tables of docs/reference/kinds-of-bucket.md, made of those of the matrix. `bun run docs` writes them. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, pageText } from "../../harness/pages.ts";
@@ -6,7 +6,7 @@ import { BUCKET_NAMES } from "./buckets.ts";
 import { DIFFERENCES, type Difference } from "./differences.ts";
 import { VALUES, VALUE_NAMES, type ValueKind } from "./values.ts";
 
-export const PAGE = "docs/kinds-of-bucket.md";
+export const PAGE = "docs/reference/kinds-of-bucket.md";
 
 function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   return [head, head.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`).join("\n");

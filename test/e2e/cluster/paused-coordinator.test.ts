@@ -1,4 +1,4 @@
-/** A real coordinator is stopped between applying an increment and replicating it (docs/decisions/writes.md#claims). */
+/** A real coordinator is stopped between applying an increment and replicating it (docs/internals/decisions/writes.md#claims). */
 import { expect, test } from "bun:test";
 import { indexOf, nameOf, routeOf, untilAllUp } from "../../harness/cluster-eyes.ts";
 import { PeerRelay } from "../../harness/drills/peer-relay.ts";

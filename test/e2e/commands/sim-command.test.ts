@@ -186,7 +186,7 @@ describe("a planted bug", () => {
 });
 
 describe("the documentation of hutch sim", () => {
-  const guide = readFileSync(join(root, "docs", "simulator.md"), "utf8");
+  const guide = readFileSync(join(root, "docs", "internals", "simulator.md"), "utf8");
   const readme = readFileSync(join(root, "README.md"), "utf8");
 
   test("its workload runs, with the options beside it", async () => {

@@ -1,5 +1,5 @@
 /**
- * A real node with a terabyte mapped keeps its anonymous memory bounded (docs/decisions/load.md). Each test does a
+ * A real node with a terabyte mapped keeps its anonymous memory bounded (docs/internals/decisions/load.md). Each test does a
  * fixed amount of work, whose garbage is well above the bound.
  */
 import { expect } from "bun:test";

@@ -1,5 +1,5 @@
 /**
- * One run of the model of layout changes (docs/testing.md). It checks three invariants:
+ * One run of the model of layout changes (docs/internals/testing.md). It checks three invariants:
  *
  *   1. No read quorum of a member that is not fenced misses a write that a strict quorum has acknowledged.
  *   2. No node drops the last copy of such a write.

@@ -1,4 +1,4 @@
-/** One slow node of three, in virtual time (docs/decisions/failures.md#slow-nodes). */
+/** One slow node of three, in virtual time (docs/internals/decisions/failures.md#slow-nodes). */
 import { expect, spyOn, test } from "bun:test";
 import type { NodeSummary } from "../../../src/administration/reports.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";

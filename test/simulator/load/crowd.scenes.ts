@@ -1,4 +1,4 @@
-/** Many callers of expensive requests have only a little work in flight (docs/decisions/load.md#heavy-calls). */
+/** Many callers of expensive requests have only a little work in flight (docs/internals/decisions/load.md#heavy-calls). */
 import { deepStrictEqual as same, match, ok } from "node:assert";
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { Turns } from "../../../src/base/concurrency/turns.ts";

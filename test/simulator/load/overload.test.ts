@@ -1,4 +1,4 @@
-/** Overload in virtual time (docs/decisions/load.md#admission-control). */
+/** Overload in virtual time (docs/internals/decisions/load.md#admission-control). */
 import { expect, test } from "bun:test";
 import { Admission } from "../../../src/http/gate/admission.ts";
 import type { Clock } from "../../../src/ports/clock.ts";

@@ -1,4 +1,4 @@
-/** A timeout causes no more work and no longer outage (docs/decisions/failures.md#catching-up). */
+/** A timeout causes no more work and no longer outage (docs/internals/decisions/failures.md#catching-up). */
 import { expect, test } from "bun:test";
 import { freshSeeds } from "../../support/fresh-seeds.ts";
 import { TIMEOUT_SCENARIOS } from "./timeouts.scenes.ts";

@@ -1,4 +1,4 @@
-/** A node that comes back catches up as fast as it can take hints (docs/decisions/failures.md#catching-up). */
+/** A node that comes back catches up as fast as it can take hints (docs/internals/decisions/failures.md#catching-up). */
 import { expect, test } from "bun:test";
 import { CatchUpRun, catchUpWithoutHints, runCatchUp } from "./catch-up.scenes.ts";
 import { freshSeeds } from "../../support/fresh-seeds.ts";

@@ -1,6 +1,6 @@
 /**
  * The recovery matrix: every cause of loss against every feature that keeps state on a node
- * (docs/decisions/failures.md#lost-writes). One cluster runs a whole row, and its features take turns in each of the
+ * (docs/internals/decisions/failures.md#lost-writes). One cluster runs a whole row, and its features take turns in each of the
  * `Steps`.
  *
  * No cell loses an acknowledged write that another replica holds, repeats a strong version, or repeats cancelled work.

@@ -1,7 +1,7 @@
 /**
  * The limits of what a run may lose. Each wrong result here lies just outside an excuse.
  *
- * docs/simulator.md has the cases for the history of ordinary keys. The other checkers accept these:
+ * docs/internals/simulator.md has the cases for the history of ordinary keys. The other checkers accept these:
  *
  * - A write, a touch or a delete is lost. A disk was damaged or rolled back since the write, and another disk was lost
  *   before the first was healed. A disk is healed when its node serves without a lost range, and the versions that it

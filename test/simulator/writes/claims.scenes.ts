@@ -1,4 +1,4 @@
-/** A coordinator falls silent at the worst moment, and the retry goes to another (docs/decisions/writes.md#claims). */
+/** A coordinator falls silent at the worst moment, and the retry goes to another (docs/internals/decisions/writes.md#claims). */
 import { deepStrictEqual as same, ok } from "node:assert";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { CLAIMED_WRITES_MAX, WAKING_MS } from "../../../src/cluster/local/replica/claims.ts";

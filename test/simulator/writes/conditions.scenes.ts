@@ -1,4 +1,4 @@
-/** Two conditional writes meet in a network partition, and both are retried (docs/decisions/writes.md#rival-writes). */
+/** Two conditional writes meet in a network partition, and both are retried (docs/internals/decisions/writes.md#rival-writes). */
 import { deepStrictEqual as same, ok } from "node:assert";
 import { Prng } from "../../../src/base/prng.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";

@@ -1,5 +1,5 @@
 /**
- * A key with one writer shows no siblings after the failure of one replica (docs/decisions/writes.md#duplicates).
+ * A key with one writer shows no siblings after the failure of one replica (docs/internals/decisions/writes.md#duplicates).
  * Each scenario returns what is wrong, "" for nothing.
  */
 import { Prng } from "../../../src/base/prng.ts";

@@ -1,4 +1,4 @@
-/** Scenarios for writes with `X-Attempt: first` (docs/decisions/writes.md). Each returns what is wrong, "" for nothing. */
+/** Scenarios for writes with `X-Attempt: first` (docs/internals/decisions/writes.md). Each returns what is wrong, "" for nothing. */
 import { Prng } from "../../../src/base/prng.ts";
 import { STEADY_AFTER_MS } from "../../../src/cluster/local/node/steadiness.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";

@@ -1,4 +1,4 @@
-/** `X-Attempt: first` saves a round trip, and applies no write twice (docs/decisions/writes.md#first-attempts). */
+/** `X-Attempt: first` saves a round trip, and applies no write twice (docs/internals/decisions/writes.md#first-attempts). */
 import { expect, test } from "bun:test";
 import { FIRST_ATTEMPT_SCENARIOS } from "./first-attempt.scenes.ts";
 import { freshSeeds } from "../../support/fresh-seeds.ts";

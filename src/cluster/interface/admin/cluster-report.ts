@@ -1,5 +1,5 @@
 /**
- * The cluster status for operators (docs/rest.md): one `ClusterView` in readable form, with nodes under their
+ * The cluster status for operators (docs/reference/rest.md): one `ClusterView` in readable form, with nodes under their
  * configured names.
  *
  * Replica placement and node states come from the local view and cost nothing. Figures that only each node knows (keys,

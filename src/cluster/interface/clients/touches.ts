@@ -1,6 +1,6 @@
 /**
  * A client's touch: it reads the key, and writes only if the expiry is due for an extension. The protocol of the bucket
- * carries out that write (docs/decisions/writes.md#touches).
+ * carries out that write (docs/internals/decisions/writes.md#touches).
  *
  * A touch that finds another one of its key under way waits for it and reads again, so the simultaneous requests of one
  * page cost one write.

@@ -18,8 +18,8 @@
  * A Redis command does not skip a coordinator that other nodes consider alive, because two coordinators would return
  * the same counts. It waits for the link instead, as does any write that could reach no coordinator.
  *
- * A replica that stands aside (docs/decisions/failures.md) passes a write on, and names its cause. If no other replica
- * accepts it, the first of those by cause and ring order that does not refuse it has to coordinate it.
+ * A replica that stands aside (docs/internals/decisions/failures.md) passes a write on, and names its cause. If no
+ * other replica accepts it, the first of those by cause and ring order that does not refuse it has to coordinate it.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";

@@ -1,6 +1,6 @@
 /**
  * A forwarder that is a replica of the key can be the second read of a write, and its second acknowledgement
- * (`request/early-responses.ts`). Each saves a round trip (docs/decisions/writes.md#one-round-trip).
+ * (`request/early-responses.ts`). Each saves a round trip (docs/internals/decisions/writes.md#one-round-trip).
  *
  * Invariant: it counts only where its ordinary reply would: it serves, both nodes have the same single layout, and it
  * has read its durable state after the client's request arrived. The states are compared by digest, because a touch

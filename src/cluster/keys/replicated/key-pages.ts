@@ -1,6 +1,6 @@
 /**
  * Reads and merges for work on many keys: the concurrent calls share one message to each replica
- * (docs/decisions/backups.md#pages-of-keys).
+ * (docs/internals/decisions/backups.md#pages-of-keys).
  *
  * Invariant: a page decides a key only unanimously. Every replica that is not down has shown the same state, or has
  * stored the new one, and these are a majority in every active layout. That is a strict quorum, and leaves nothing for

@@ -7,8 +7,8 @@
  * one has to respond: it returns its entry, or never applies its attempt.
  *
  * The lookup costs a round trip, and is skipped for a write that its client marks as a first attempt
- * (docs/decisions/writes.md). Invariant: a PATCH, a conditional write and a write that reads a quorum first are
- * always looked up. For the first two, the mark only waives the presumed claimants (`replica/missed-claims.ts`).
+ * (docs/internals/decisions/writes.md). Invariant: a PATCH, a conditional write and a write that reads a quorum first
+ * are always looked up. For the first two, the mark only waives the presumed claimants (`replica/missed-claims.ts`).
  *
  * A proxy may repeat or delay a request, so a marked write is also looked up in these cases:
  * - The coordinator may be behind: it is a fallback node, slow or lossy, or within five seconds it has started, paused

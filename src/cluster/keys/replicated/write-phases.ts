@@ -96,7 +96,10 @@ export function awaitRestart({ node }: Coordinator, write: PendingWrite, set: Re
   ]);
 }
 
-/** A node that has stood aside decides on a stored value only when it has returned (docs/decisions/failures.md). */
+/**
+ * A node that has stood aside decides on a stored value only when it has returned
+ * (docs/internals/decisions/failures.md).
+ */
 export function awaitReturn({ node }: Coordinator, write: PendingWrite): Wait {
   if (!dependsOnStored(write.request)) return undefined;
   return bounded(node, node.cluster.aside.untilReturned(node.id), write);

@@ -1,6 +1,6 @@
 /**
  * A replica that forwards a write is also its second acknowledgement, and need not wait for the coordinator to hear
- * that (docs/decisions/writes.md#one-round-trip).
+ * that (docs/internals/decisions/writes.md#one-round-trip).
  *
  *   forwarder --- write, ticket ------------> coordinator
  *             <-- the ordinary merge, ticket --

@@ -4,7 +4,7 @@
  * The coordinator gets a time budget, and assigns no version after it has expired. The forwarding node waits at least
  * that long before it offers the write to another node. A first coordinator thus never applies a write after a second
  * one has had it, when newer writes may have been acknowledged. At worst, the write gets two versions before that
- * (docs/decisions/writes.md#forwarded-writes).
+ * (docs/internals/decisions/writes.md#forwarded-writes).
  *
  * The monotonic clock stops in a suspended machine, so the budget also runs by the wall clock, and a node that was
  * suspended drops its queued messages. A forwarder that wakes after the request's deadline does not offer the write

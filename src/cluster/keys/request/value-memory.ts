@@ -1,6 +1,6 @@
 /**
- * The memory for the stored values that requests copy (docs/decisions/load.md#large-reads). A request reserves it
- * before it reads, or waits. A node has one pool for reads and one for the writes that it coordinates.
+ * The memory for the stored values that requests copy (docs/internals/decisions/load.md#large-reads). A request
+ * reserves it before it reads, or waits. A node has one pool for reads and one for the writes that it coordinates.
  *
  * The size of a key takes a lookup, which a request makes only in a bucket with large values (`value-sizes.ts`). A
  * sample of the other requests makes it too, so that a sudden burst is noticed. Where this node has no copy, the size

@@ -1,6 +1,6 @@
 /**
  * Keys of strong buckets: the writes, conditions and reads of a key are linearizable, through any node
- * (docs/decisions/buckets.md#strong-keys).
+ * (docs/internals/decisions/buckets.md#strong-keys).
  *
  *   a write   goes to the replica that leads the key, normally the first serving one (`strong/leader.ts`)
  *   a read    asks two replicas, and the leader only if they differ (`strong/strong-reads.ts`)

@@ -1,5 +1,6 @@
 /**
- * The buckets that this node does not serve because their kind is changing (docs/decisions/buckets.md#changes-of-kind).
+ * The buckets that this node does not serve because their kind is changing
+ * (docs/internals/decisions/buckets.md#changes-of-kind).
  *
  *   fenced   writes and other changes of properties are refused; in memory only
  *   voted    reads are refused too, since another node may already serve the new kind; on disk

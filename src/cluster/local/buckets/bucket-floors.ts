@@ -1,6 +1,6 @@
 /**
  * How far tombstones have been garbage-collected in each bucket. An absent key whose saved value is newer than that was
- * never deleted here, so a restore or an import may bring it back (docs/decisions/backups.md#restores).
+ * never deleted here, so a restore or an import may bring it back (docs/internals/decisions/backups.md#restores).
  *
  *   key     system key `floor/<bucket>`       value   u8 1 | ownHlc u64 | foreignHlc u64 | baselineHlc u64
  *

@@ -8,9 +8,9 @@
  *   key     system key `bucket/<name>`        value   an entry of `bucket-entry.ts`
  *
  * Nodes exchange their entries (`bucket-exchange.ts`). Of two entries for one bucket the later one wins, and a deletion
- * is an entry like any other. The exception is n, which changes with layout versions (docs/decisions/buckets.md)
- * and survives a deletion. `hash` shows whether two nodes have the same entries, and `bucket-limits.ts` limits their
- * number.
+ * is an entry like any other. The exception is n, which changes with layout versions
+ * (docs/internals/decisions/buckets.md) and survives a deletion. `hash` shows whether two nodes have the same entries,
+ * and `bucket-limits.ts` limits their number.
  */
 import { utf8Text } from "../../../base/bytes.ts";
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";

@@ -1,5 +1,6 @@
 /**
- * Compares this node's clocks with those of the majority of the hosts (docs/decisions/writes.md#wrong-clocks).
+ * Compares this node's clocks with those of the majority of the hosts
+ * (docs/internals/decisions/writes.md#wrong-clocks).
  *
  *   its wall clock is within drift-max     the clock is confirmed, also after a step in either direction
  *   it is further off                      the node is outvoted: `TrustedClock` runs on the majority's time, and the

@@ -5,7 +5,8 @@
  *   add      merges the state into the existing hint, in the caller's batch or in its own
  *   page     copies a bounded number of hints for one target, in key order
  *   remove   deletes a hint that the target has durably; a hint that has changed meanwhile stays
- *   sweep    drops hints older than their TTL, unless they are the only copy here (docs/decisions/failures.md)
+ *   sweep    drops hints older than their TTL, unless they are the only copy here
+ *            (docs/internals/decisions/failures.md)
  *
  * Hints live in the node's one store, so they share its group commit, its checksums and its recovery.
  *

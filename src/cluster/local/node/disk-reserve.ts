@@ -1,5 +1,5 @@
 /**
- * Decides which writes may use the disk's reserve (docs/decisions/storage.md). Space comes back only through
+ * Decides which writes may use the disk's reserve (docs/internals/decisions/storage.md). Space comes back only through
  * deletes and garbage collection, so a node that is short of it still takes what those two depend on.
  *
  * Invariant: a replica admits as a delete every state that a coordinator has admitted as one.

@@ -1,6 +1,6 @@
 /**
- * Expiry events (docs/decisions/tombstones.md). A replica announces an expiry by storing the record again, so the
- * change feed reports it like any write, also to a reader that resumes.
+ * Expiry events (docs/internals/decisions/tombstones.md). A replica announces an expiry by storing the record again, so
+ * the change feed reports it like any write, also to a reader that resumes.
  *
  * Invariant: in a bucket with `expiryEvents`, a record with an expiry either has an entry in the index by expiry at
  * that time, or was last stored when the expiry was already due.

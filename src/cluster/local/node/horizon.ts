@@ -1,6 +1,6 @@
 /**
- * The horizon as this node knows it (docs/decisions/tombstones.md). The rounds of `cluster/repair/horizon/` advance it,
- * and everything that forgets the past waits for it.
+ * The horizon as this node knows it (docs/internals/decisions/tombstones.md). The rounds of `cluster/repair/horizon/`
+ * advance it, and everything that forgets the past waits for it.
  *
  * Invariant: every write before the horizon has reached all replicas of its key, and no member that has kept its disk
  * holds a hint from before that was so. An earlier horizon is always true as well, so a lost one starts at 0.

@@ -1,6 +1,6 @@
 /**
- * What this node does after it may have lost data (docs/decisions/failures.md#lost-writes). Every cause is reported
- * to `lost`, and `LOSSES` says what follows from it. Mechanisms subscribe here, and do not look for causes
+ * What this node does after it may have lost data (docs/internals/decisions/failures.md#lost-writes). Every cause is
+ * reported to `lost`, and `LOSSES` says what follows from it. Mechanisms subscribe here, and do not look for causes
  * themselves.
  *
  *   serving      the replica has every write that it has acknowledged, and its responses count

@@ -1,5 +1,6 @@
 /**
- * The two waits that keep a key at one coordinator while a replica restarts (docs/decisions/failures.md#restarts).
+ * The two waits that keep a key at one coordinator while a replica restarts
+ * (docs/internals/decisions/failures.md#restarts).
  *
  *   stop     the node ends its writes; only then does it announce the stop, or refuse a forwarded write
  *   return   the node tells each member that it serves, and the member responds when its earlier writes have ended

@@ -1,7 +1,7 @@
 /**
  * The nodes that have begun to coordinate a write which must not be applied twice, by the key of its idempotency entry.
  * A coordinator that falls silent looks the same whether it has applied the write or not, so it *claims* the write
- * at the other replicas first (`replicated/recall-attempt.ts`, docs/decisions/writes.md#claims).
+ * at the other replicas first (`replicated/recall-attempt.ts`, docs/internals/decisions/writes.md#claims).
  *
  * Invariant: once this node has heard the claim of another, no attempt that it had begun before gets a version.
  * A row stays until the entry is on the local disk, its claimants have expired, or the table is full.

@@ -29,7 +29,10 @@ export interface CommandWrite {
   readonly result: Uint8Array;
 }
 
-/** The write replaces all siblings (docs/decisions/interfaces.md). @param seed for the command's random choices */
+/**
+ * The write replaces all siblings (docs/internals/decisions/interfaces.md). @param seed for the command's random
+ * choices
+ */
 export function runCommand(
   request: WriteRequest,
   current: KeyAnswer,

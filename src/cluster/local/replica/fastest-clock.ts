@@ -1,7 +1,7 @@
 /**
  * A lower bound of the members' wall clock that is furthest ahead, from the readings of `clocks/clock-check.ts`. A
  * write is stamped no earlier, so that it follows a delete that its coordinator has missed
- * (docs/decisions/interfaces.md#redis-and-siblings).
+ * (docs/internals/decisions/interfaces.md#redis-and-siblings).
  */
 import type { NodeId } from "../../../gossip/member.ts";
 

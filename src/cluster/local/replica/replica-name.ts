@@ -8,7 +8,7 @@
  *   settle    Runs before every write, and switches to the new actor if one is owed.
  *
  * An incoming state never causes a new actor, not even one with an unknown write of this very actor: clients can import
- * any state under any key, and it also arrives through other nodes (docs/decisions/writes.md#incarnations).
+ * any state under any key, and it also arrives through other nodes (docs/internals/decisions/writes.md#incarnations).
  *
  * An actor is durable before it is used. If it cannot be written, it is owed: the node coordinates no writes until it
  * is stored, and must not record a clean shutdown, because it would restart under the old actor.

@@ -1,5 +1,5 @@
 /**
- * Decides whether a replica accepts a conditional write (docs/decisions/writes.md#rival-writes).
+ * Decides whether a replica accepts a conditional write (docs/internals/decisions/writes.md#rival-writes).
  *
  * Invariant (one winner): a replica accepts at most one of two writes whose coordinators have not seen each other's.
  * A conditional write needs a majority of the replicas, so at most one of the two is acknowledged.

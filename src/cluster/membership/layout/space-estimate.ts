@@ -1,7 +1,7 @@
 /**
  * Estimates whether the new replicas of a layout version fit on their nodes' disks. Every change that moves data asks
  * here: a join, a leave, a removal, a replacement, other weights or zones, and a higher replication factor
- * (docs/decisions/layout.md#a-change-must-fit).
+ * (docs/internals/decisions/layout.md#a-change-must-fit).
  *
  *   1. The buckets of each replication factor have their own replicas. A node gains those that it has in no active
  *      layout. It keeps its former ones until the change has ended, so they free nothing in time.

@@ -1,6 +1,6 @@
 /**
- * The new replica's side of shipping (docs/decisions/layout.md#shipping): it merges pages of sorted records as an
- * exchange would, except that records of keys which it lacks go straight into SSTables (`shipped-table.ts`).
+ * The new replica's side of shipping (docs/internals/decisions/layout.md#shipping): it merges pages of sorted records
+ * as an exchange would, except that records of keys which it lacks go straight into SSTables (`shipped-table.ts`).
  *
  * One sender at a time ships a partition, and the others are told to wait. After each table the receiver stores how far
  * the tree has come, so that any sender goes on from there, also after a restart of either side. That cursor only

@@ -1,6 +1,7 @@
 /**
  * The nodes that stand aside because they are slow, far or lossy, as far as this node knows, including itself
- * (docs/decisions/failures.md#slow-nodes). Such a node stays a replica, but coordinates no writes and leads no keys.
+ * (docs/internals/decisions/failures.md#slow-nodes). Such a node stays a replica, but coordinates no writes and leads
+ * no keys.
  *
  * Invariant: another node's entry is a lease from that node, and ends here before it ends there. A node forgets
  * its lease in a restart, so the lease ends here with the generation that granted it.

@@ -1,5 +1,5 @@
 /**
- * Catching up by what was missed (docs/decisions/failures.md). A long outage leaves nearly all Merkle leaves
+ * Catching up by what was missed (docs/internals/decisions/failures.md). A long outage leaves nearly all Merkle leaves
  * different, so their comparison would read the whole store. A returning member therefore first fetches the records
  * that one replica has stored since the outage began, which lie in its upper levels.
  *

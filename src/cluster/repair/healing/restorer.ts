@@ -1,5 +1,5 @@
 /**
- * The source from which each key lost to disk corruption is restored (docs/decisions/failures.md#healing).
+ * The source from which each key lost to disk corruption is restored (docs/internals/decisions/failures.md#healing).
  *
  * Bucket keys are fetched from the other replicas. System tables are not replicated, and each declares what
  * happens to it (`keyspace/own-table.ts`).

@@ -1,6 +1,6 @@
 /**
- * Advances the horizon (docs/decisions/tombstones.md). Every member responds to rounds, and the serving member with the
- * lowest id leads them.
+ * Advances the horizon (docs/internals/decisions/tombstones.md). Every member responds to rounds, and the serving
+ * member with the lowest id leads them.
  *
  * A round begins four times in `gc-delay`, and at least hourly.
  *

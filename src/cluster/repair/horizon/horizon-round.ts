@@ -1,6 +1,7 @@
 /**
- * The leader's side of one round under one layout: the survey, and then the repair (docs/decisions/tombstones.md). Each
- * step asks only the members that have not finished it, so a round outlasts their outages.
+ * The leader's side of one round under one layout: the survey, and then the repair
+ * (docs/internals/decisions/tombstones.md). Each step asks only the members that have not finished it, so a round
+ * outlasts their outages.
  *
  * Invariant: no member begins its repair before all members have responded to the survey. A provisional round
  * treats the members that it skips as if they were removed.

@@ -1,6 +1,7 @@
 /**
- * Finds a disk that was rolled back in place, by the horizon (docs/decisions/tombstones.md). Such a disk looks like one
- * that was merely switched off, and other nodes can report its rollback only if the node has restarted in between.
+ * Finds a disk that was rolled back in place, by the horizon (docs/internals/decisions/tombstones.md). Such a disk
+ * looks like one that was merely switched off, and other nodes can report its rollback only if the node has restarted
+ * in between.
  *
  * Invariant: no round counts without every member that stays, so the horizon never passes the last time that a
  * member's disk knows. A node vouches for no old value between its start and the answer of this check.

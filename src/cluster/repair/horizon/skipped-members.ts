@@ -1,6 +1,6 @@
 /**
  * The dead members that provisional rounds go on without, and the results that wait for their removal
- * (docs/decisions/tombstones.md).
+ * (docs/internals/decisions/tombstones.md).
  *
  * Invariant (provisional round): a result becomes the horizon only when each member that its repair or its confirming
  * survey has skipped is removed as lost, and has not been up in between.

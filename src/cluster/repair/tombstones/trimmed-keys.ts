@@ -1,7 +1,7 @@
 /**
  * Sends the records that this node has trimmed to the other replicas, which merge them
- * (docs/decisions/tombstones.md#trimming). Each replica could prove a value's lifetime at another time, and the Merkle
- * trees would differ until the last one has.
+ * (docs/internals/decisions/tombstones.md#trimming). Each replica could prove a value's lifetime at another time, and
+ * the Merkle trees would differ until the last one has.
  *
  * Invariant: a replica gets only this node's current, durable record, as it would from anti-entropy, and checks it like
  * any other state. No clock decides anything here, so no replica loses a value before `trimmer.ts` allows it on one.

@@ -1,6 +1,6 @@
 /**
  * Frees the payloads of expired values in this node's records and hints, without asking any other node
- * (docs/decisions/tombstones.md#trimming).
+ * (docs/internals/decisions/tombstones.md#trimming).
  *
  * Invariant: a value is trimmed only if it expired `drift-max` ago by the wall clock, and this process has held it for
  * its whole lifetime by the monotonic clock. A wrong wall clock therefore destroys no live value, even if all nodes

@@ -1,6 +1,6 @@
 /**
- * Changes the kind of a bucket by an atomic commit of all members (docs/decisions/buckets.md). One kind cannot
- * read the keys of another, so no write may be acknowledged under the old kind once the bucket was found empty.
+ * Changes the kind of a bucket by an atomic commit of all members (docs/internals/decisions/buckets.md). One kind
+ * cannot read the keys of another, so no write may be acknowledged under the old kind once the bucket was found empty.
  *
  *   1. fence     every member refuses writes to the bucket, and waits for those in flight
  *   2. inspect   every member checks its replicas, hints and caches; all are asked again until each has finished

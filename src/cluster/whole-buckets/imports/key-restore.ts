@@ -1,5 +1,5 @@
 /**
- * Restores saved keys (docs/decisions/backups.md#restores). For each key:
+ * Restores saved keys (docs/internals/decisions/backups.md#restores). For each key:
  *
  *   1. read its state from a quorum
  *   2. plan (`causality/restore-plan.ts`)

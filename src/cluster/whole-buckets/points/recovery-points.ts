@@ -1,6 +1,6 @@
 /**
- * Coordinates a recovery point (docs/decisions/backups.md). The marker has all state, so any node can serve any
- * request.
+ * Coordinates a recovery point (docs/internals/decisions/backups.md). The marker has all state, so any node can serve
+ * any request.
  *
  *   begin   note each node's position in its feed, then wait for the writes that are in flight
  *   page    read the changes since the positions of the previous point (`changed-states.ts`)

@@ -1,5 +1,5 @@
 /**
- * Decides when one node has a bucket with a quota counted again (docs/decisions/buckets.md#sizes).
+ * Decides when one node has a bucket with a quota counted again (docs/internals/decisions/buckets.md#sizes).
  *
  * Of the room that the last count has left, each node may admit its share. It then asks for a count, and keeps asking
  * until it gets one that began after the question, because a node may answer with an earlier one. Above the quota there

@@ -1,6 +1,6 @@
 /**
  * Estimates the live keys and bytes of one bucket in the local store, with bounded work
- * (docs/decisions/buckets.md#sizes).
+ * (docs/internals/decisions/buckets.md#sizes).
  *
  * Hashing spreads keys evenly, so whole partitions are a fair sample. A large partition is sampled in turn, by
  * `storage/range-sample.ts`. The scan shows only the newest record of a key, and only live values count.

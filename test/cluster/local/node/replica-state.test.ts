@@ -27,7 +27,7 @@ const RESPONDS = {
 };
 
 test("the page says of each cause what the table says", () => {
-  const told = rowsOf("docs/decisions/failures.md")
+  const told = rowsOf("docs/internals/decisions/failures.md")
     .filter((row) => row.length === 6)
     .map(([cause, , responds, vouches, actor, tables]) => [
       cause,

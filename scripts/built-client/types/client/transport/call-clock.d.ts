@@ -3,7 +3,7 @@
 *
 * A wait is a series of steps, each with a timer. A timer that rings late shows that the event loop was blocked or the
 * process was paused. The client could neither send nor receive then, so that time is not counted
-* (docs/decisions/interfaces.md#client-queues).
+* (docs/internals/decisions/interfaces.md#client-queues).
 */
 import { type Platform } from "../platform/platform.js";
 export interface Wait {
