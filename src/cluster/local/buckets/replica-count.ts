@@ -4,8 +4,7 @@
  *
  *   below 32     that replication factor, in every active layout
  *   otherwise    n is changing (docs/internals/decisions/buckets.md): `before` in layouts older than `since`, `n` from
- *                that
- *                version on
+ *                that version on
  *
  *      n  +  before x 32  +  since x 1024
  *

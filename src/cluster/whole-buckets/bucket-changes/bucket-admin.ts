@@ -2,8 +2,9 @@
  * Reads and changes bucket properties for clients. A change takes one of three paths:
  *
  *   the kind, and n of a strong bucket    an atomic commit of all members (`kind-change.ts`)
- *   n of another bucket                   a layout version (docs/internals/decisions/buckets.md), unless the bucket is
- *   new everything else                       takes effect on each node when it arrives there
+ *   n of another bucket                   a layout version (docs/internals/decisions/buckets.md),
+ *                                         unless the bucket is new
+ *   everything else                       takes effect on each node when it arrives there
  */
 import { HutchError } from "../../../base/errors.ts";
 import { EMPTY_BYTES, hex, utf8Text } from "../../../base/bytes.ts";
