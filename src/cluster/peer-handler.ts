@@ -32,7 +32,6 @@ import type {
 import { HINTS_QUESTION, encodeHintsAnswer } from "./membership/hint-questions.ts";
 import { partitionIn } from "../ring/partition.ts";
 import { type Question, type Topics, refusalOf } from "./peers/topics.ts";
-import { isStrongWriteOf16, strongReplyAs16 } from "./peers/writes-of-version-16.ts";
 import type { KeyPlace } from "./local/buckets/bucket-properties.ts";
 import { purposeOfWrite } from "./local/node/disk-reserve.ts";
 
@@ -84,7 +83,7 @@ export class NodePeerHandler {
       case "merge":
         return takeState(this.node, request, sender.node, waiter);
       case "coordinate":
-        return this.coordinate(request, sender, budgetMs, waiter);
+        return this.coordinate(request, budgetMs, waiter);
       case "strong":
         this.forwardedMs = this.node.clock.monoMs();
         return this.clients.strong.answer(request, sender.node, budgetMs, waiter);
@@ -229,7 +228,6 @@ export class NodePeerHandler {
 
   private coordinate(
     message: CoordinateMessage,
-    sender: Sender,
     budgetMs: number,
     waiter: Waiter<PeerReply>,
   ): void {
@@ -239,12 +237,13 @@ export class NodePeerHandler {
     // The refusal sends the write to the next replica.
     const { stopping } = this.node.work.restart;
     if (stopping !== undefined && needsOneCoordinator(request))
-      return detour(stopping, waiter, () => this.coordinate(message, sender, budgetMs, waiter));
+      return detour(stopping, waiter, () => this.coordinate(message, budgetMs, waiter));
     if (trace !== undefined) request.trace = trace;
-    const reply = isStrongWriteOf16(message, sender)
-      ? new ForwardedReply(EMPTY_BYTES, strongReplyAs16(waiter))
-      : new ForwardedReply(request.value, waiter);
-    this.clients.keys.writes.coordinate(message, budgetMs, reply);
+    this.clients.keys.writes.coordinate(
+      message,
+      budgetMs,
+      new ForwardedReply(request.value, waiter),
+    );
   }
 
   private async hintsHeld(message: HintsHeldMessage, from: NodeId): Promise<PeerReply> {

@@ -122,7 +122,7 @@ export class ClusterBootstrap implements PeerHandler {
 
   /** Serves the requests that need no running node. */
   #answerEarly(request: PeerRequest, sender: Sender): PeerReply | Promise<PeerReply> {
-    if (request.kind === "knock") return this.#formation.answer(request, sender);
+    if (request.kind === "knock") return this.#formation.answer(request);
     if (request.kind === "clock" && this.#clocks !== undefined)
       return this.#clocks
         .answer(request.body, sender.node)
@@ -230,8 +230,8 @@ export class ClusterBootstrap implements PeerHandler {
       directory.noteCluster({
         layoutVersion: newest.version,
         hasOthers: members.size > 1,
-        peerVersionMin: VERSIONS.min,
       });
+      directory.refusePeersBefore(VERSIONS.min);
     };
     noteCluster();
     local.events.viewChanged.on(noteCluster);

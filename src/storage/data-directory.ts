@@ -16,8 +16,10 @@
  * - A copy that is opened as part of a fork (`fork.ts`) belongs to the fork from then on. Its IDENTITY has format 2,
  *   so that a version without forks refuses the directory and cannot drop the fork's fields.
  * - A directory whose records may have write ids has format 3, with or without a fork, so that 0.12.0 refuses it.
+ *   Each later cluster version has the next format, which the releases before it refuse.
  * - Data files without IDENTITY, an unknown newer format, or a damaged IDENTITY are refused and nothing is changed.
  */
+import { assert } from "../base/assert.ts";
 import { hex } from "../base/bytes.ts";
 import { attempt, HutchError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -37,8 +39,9 @@ import { useSpareRoom } from "./spare-room.ts";
 export const DIRECTORY_FORMAT = 1;
 /** The format of a directory that belongs to a fork. */
 const FORK_FORMAT = 2;
-/** The format after `refusePeersBefore`. */
-const UPGRADED_FORMAT = 3;
+/** The format of a directory by its `peerVersionMin`. A release that lacks the protocol version refuses it. */
+const FORMAT_BY_VERSION: Readonly<Record<number, number>> = { 17: 3, 18: 4 };
+const NEWEST_FORMAT = Math.max(...Object.values(FORMAT_BY_VERSION));
 
 /** 2024-01-01. */
 const INCARNATION_EPOCH_MS = 1_704_067_200_000;
@@ -192,19 +195,18 @@ export class DataDirectory {
   }
 
   /** If the write fails now, it is retried with the next layout. */
-  noteCluster(known: Pick<Identity, "layoutVersion" | "hasOthers" | "peerVersionMin">): void {
-    const { layoutVersion, hasOthers, peerVersionMin } = this.identity;
-    const isSame = known.layoutVersion === layoutVersion && known.hasOthers === hasOthers;
-    if (isSame && known.peerVersionMin <= peerVersionMin) return;
-    this.writeIfPossible({
-      ...known,
-      peerVersionMin: Math.max(known.peerVersionMin, peerVersionMin),
-    });
+  noteCluster(known: Pick<Identity, "layoutVersion" | "hasOthers">): void {
+    const { layoutVersion, hasOthers } = this.identity;
+    if (known.layoutVersion !== layoutVersion || known.hasOthers !== hasOthers)
+      this.writeIfPossible(known);
   }
 
   /** Ends the way back to an older release. The caller sees in `identity` whether the write has succeeded. */
   refusePeersBefore(peerVersionMin: number): void {
-    if (!this.isReleased) this.writeIfPossible({ peerVersionMin, format: UPGRADED_FORMAT });
+    const format = FORMAT_BY_VERSION[peerVersionMin];
+    assert(format !== undefined, "each cluster version has a format");
+    if (!this.isReleased && format > this.identity.format)
+      this.writeIfPossible({ peerVersionMin, format });
   }
 
   /**
@@ -365,9 +367,9 @@ export function readIdentity(disk: Disk): Identity | undefined {
   if (line === undefined) throw refused(`the checksum of ${IDENTITY_FILE} does not match`);
   const stored = fieldsOf(line);
   const format = Number(stored["format"]);
-  if (!(format >= 1 && format <= UPGRADED_FORMAT))
+  if (!(format >= 1 && format <= NEWEST_FORMAT))
     throw refused(
-      `its format ${format} is newer than this program's ${UPGRADED_FORMAT}; nothing was changed`,
+      `its format ${format} is newer than this program's ${NEWEST_FORMAT}; nothing was changed`,
     );
   return {
     format,

@@ -6,7 +6,6 @@ import {
   LEASE_QUESTION,
   PADDED_LEASE_ANSWER,
   decodeLease,
-  encodeLease,
 } from "../../src/cluster/membership/aside-messages.ts";
 import {
   CALL_CONTENT,
@@ -93,7 +92,10 @@ export const NETWORK_DECODERS = [
   decoder({
     name: "granted lease of either format",
     covers: ["cluster/membership/aside-messages.ts decodeLease"],
-    valid: fc.tuple(fc.record(lease), fc.constantFrom(16, 17)).map((each) => encodeLease(...each)),
+    valid: fc.oneof(
+      fc.record(lease).map(LEASE_ANSWER.encode),
+      fc.record({ ...lease, padding: fc.nat(1) }).map(PADDED_LEASE_ANSWER.encode),
+    ),
     decode: decodeLease,
     refusals: ["decode"],
   }),

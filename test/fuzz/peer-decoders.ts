@@ -15,9 +15,7 @@ import {
   encodeRequest,
   REQUEST_CODES,
 } from "../../src/cluster/peers/peer-codec-requests.ts";
-import { writeAs16 } from "../../src/cluster/peers/writes-of-version-16.ts";
-import { emptyWrite } from "../../src/quorum/operation.ts";
-import { levelConsistency } from "../../src/quorum/parse-consistency.ts";
+import { RELAYED_REQUEST } from "../../src/cluster/peers/relay-messages.ts";
 import { errorOfReply, failedReplyOf } from "../../src/cluster/peers/peer-failure.ts";
 import type { PeerReply, PeerRequest } from "../../src/cluster/peers/peer-messages.ts";
 import * as protocol from "../../src/cluster/peers/peer-protocol.ts";
@@ -215,24 +213,18 @@ const messages: readonly Decoder[] = [
     refusals: ["decode"],
   }),
   decoder({
-    name: "write of version 16",
-    covers: ["cluster/peers/writes-of-version-16.ts"],
-    valid: arbitraryRequest
-      .filter((request) => request.kind === "coordinate")
-      .map(({ bucket, key, request, forwarder, savedHlc, isLastResort }) => {
-        const isStrong = forwarder === undefined && savedHlc !== undefined;
-        const consistency = isStrong ? levelConsistency("STRONG", 3, true) : request.consistency;
-        const plain = { ...emptyWrite("put", consistency, 1), value: request.value };
-        const flags = {
-          isLastResort,
-          isForCache: false,
-          mayBeStored: false,
-          routeId: 0,
-          ...(isStrong && { savedHlc }),
-        };
-        return writeAs16({ kind: "coordinate", bucket, key, request: plain, forwarder, ...flags });
-      }),
-    decode: (input) => readAll(input, (reader) => decodeRequest(reader.u8(), reader)) ?? REFUSED,
+    name: "relayed write of version 16",
+    covers: ["cluster/peers/relayed-writes-of-16.ts"],
+    valid: fc
+      .constantFrom(
+        "GwFiAWsCAgMCAgAAAPQDAXYAAAAAAAA=",
+        "BACqqqqqqqqqqgIACQFiAWsCAgMCAgAAAPQDAXYAAAAAAAA=",
+        "BAFiAWsyAgMCAgAAAPQDAXYcYXBwbGljYXRpb24veC5odXRjaC1pZi1zbWFsbAAAAAAA",
+        "BAFiAWsAAP8BAf8BAAAA9AMBdgAAAAAAAA==",
+        "DBoBBwABYgFrAAQDAgICAgD0AwF2AAAAAAAATQ==",
+      )
+      .map((bytes) => Uint8Array.fromBase64(bytes)),
+    decode: (input) => RELAYED_REQUEST.decode(input),
     refusals: ["decode"],
   }),
   decoder({

@@ -23,7 +23,6 @@ import { decodeReminder, encodeReminder } from "../../src/cluster/local/keyspace
 import {
   CLAIM_ANSWER,
   CLAIM_REQUEST,
-  PADDED_JOIN_ANSWER,
   JOIN_REQUEST,
   type ClaimAnswer,
   type JoinRequest,
@@ -80,7 +79,6 @@ const vote: fc.Arbitrary<votes.Vote> = fc.record({
   promised: ballot,
   accepted: fc.option(fc.record({ ballot, proposal }), { nil: undefined }),
 });
-const padding = fc.record({ a: whole, b: whole, c: whole });
 const fresh: fc.Arbitrary<ClaimAnswer["of"]> = some.layoutMember.map((member) => ({
   kind: "fresh",
   member,
@@ -187,17 +185,6 @@ const ring: readonly Decoder[] = [
       })
       .map(CLAIM_ANSWER.encode),
     decode: (input) => CLAIM_ANSWER.encode(CLAIM_ANSWER.decode(input)),
-    encode: (answer: Uint8Array) => answer,
-    refusals: ["decode"],
-    allocationBytes: 1024 * 1024,
-  }),
-  decoder({
-    name: "answer to a join request",
-    covers: ["cluster/membership/join-messages.ts PADDED_JOIN_ANSWER"],
-    valid: fc
-      .record({ padding, of: fc.oneof(fresh, formed, forked) })
-      .map(PADDED_JOIN_ANSWER.encode),
-    decode: (input) => PADDED_JOIN_ANSWER.encode(PADDED_JOIN_ANSWER.decode(input)),
     encode: (answer: Uint8Array) => answer,
     refusals: ["decode"],
     allocationBytes: 1024 * 1024,

@@ -63,14 +63,6 @@ export const DUPLICATE_BUGS: readonly PlantedBug[] = [
     ["causality/duplicates", "(listOf(payload).at(-1)?.hlc ?? 0) >= hlc", "false"],
   ),
   bug(
-    "no write has an id until every member is known to read it",
-    "unknown-version-upgraded",
-    "A member whose version is not known counts as upgraded.",
-    "cluster/local/node/finished-upgrade",
-    "announcedIn(record)) ?? 0",
-    "announcedIn(record)) ?? Infinity",
-  ),
-  bug(
     "a blind put at the next replica replaces the value that it has missed",
     "blind-put-unread",
     "A blind put never reads a quorum first.",

@@ -221,16 +221,6 @@ export const REMOVALS: readonly PlantedBug[] = [
     edits: [{ file: LEASE, find: "missingCount <= 0", replace: "responded.size > 0" }],
   },
   {
-    name: "several-removed-during-upgrade",
-    what: "Several hosts are removed although they may run the previous release, whose lease needs one host.",
-    foundBy: "automatic removal",
-    scenario: "two hosts stay during an upgrade",
-    edits: [
-      { file: CONDITIONS, find: "count > 1 && !isUpgraded", replace: "false" },
-      { file: MISSED, find: "isUpgraded ? hosts.atOnceMax : 1", replace: "hosts.atOnceMax" },
-    ],
-  },
-  {
     name: "removal-by-newest-host-count",
     what: "Hosts are removed under a larger k than their own leases use.",
     foundBy: "automatic removal",

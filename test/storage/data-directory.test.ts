@@ -55,9 +55,9 @@ test("a process that has let go of a directory writes nothing into it: it may be
     const identity = readIdentity(disk);
     expect(() => first.forget()).toThrow("the data directory is closed");
     expect(() => first.renewIncarnation()).toThrow("the data directory is closed");
-    expect(() =>
-      first.noteCluster({ layoutVersion: 7, hasOthers: true, peerVersionMin: 0 }),
-    ).toThrow("the data directory is closed");
+    expect(() => first.noteCluster({ layoutVersion: 7, hasOthers: true })).toThrow(
+      "the data directory is closed",
+    );
     expect(readIdentity(disk)).toEqual(identity);
   }
 });

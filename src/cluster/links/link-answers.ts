@@ -22,7 +22,7 @@ import type { LinkTable } from "./link-table.ts";
 import type { OwnersWord } from "./owners-word.ts";
 
 type NodeParts = NodeWith<
-  "identity" | "config" | "clock" | "warnings" | "buckets" | "cluster" | "upgrade" | "nowMs"
+  "identity" | "config" | "clock" | "warnings" | "buckets" | "cluster" | "nowMs"
 >;
 
 /** The number of states of one message that are merged concurrently. */
@@ -54,7 +54,7 @@ export class LinkAnswers {
     const { ask } = question;
     if (ask.kind === "greet") return GREETING.encode(await this.#greeting(bucketName, ask.looks));
     if (ask.kind === "touches") return IS_ABLE.encode(true);
-    if (ask.kind === "ids") return IS_ABLE.encode(this.#node.upgrade.finishIfPossible());
+    if (ask.kind === "ids") return IS_ABLE.encode(true);
     this.#expectLinked(bucketName, question);
     const { linkTimeoutMs } = this.#node.config;
     const bucket = this.#node.buckets.served(bucketName);

@@ -208,7 +208,7 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
   /** A bucket that is linked to an older cluster has none, so the addresses of that link may change. */
   #mayHoldWriteIds(bucketName: string): boolean {
     const links = this.#table.of(bucketName);
-    return this.#node.upgrade.isFinished && links.every(({ far }) => far.readsWriteIds);
+    return links.every(({ far }) => far.readsWriteIds);
   }
 
   async #expectReady(bucketName: string, link: string, isMerging: boolean): Promise<void> {

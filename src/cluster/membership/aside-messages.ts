@@ -10,7 +10,6 @@ import {
   varint,
   whole,
 } from "../../base/encoding/message-table.ts";
-import { has } from "../peers/capabilities.ts";
 import { ASIDE_CAUSES } from "../peers/health/aside-verdict.ts";
 import { DELAY } from "../peers/health/link-delay.ts";
 
@@ -43,14 +42,8 @@ export type LeaseAnswer = ValueOf<typeof answer>;
 export const LEASE_QUESTION = message(question, FORMAT);
 export const LEASE_ANSWER = message(answer, ANSWER_FORMAT);
 
-/** What a node without `unpaddedMessages` sends and expects. */
+/** What 0.13.0 sends to a caller whose version it does not know yet. */
 export const PADDED_LEASE_ANSWER = message(struct({ ...lease, padding: u16, ...grounds }), FORMAT);
-
-/** @param version the protocol version of the caller */
-export function encodeLease(granted: LeaseAnswer, version: number): Uint8Array {
-  if (has(version, "unpaddedMessages")) return LEASE_ANSWER.encode(granted);
-  return PADDED_LEASE_ANSWER.encode({ ...granted, padding: 1 });
-}
 
 export function decodeLease(body: Uint8Array): LeaseAnswer {
   return (body[0] === FORMAT ? PADDED_LEASE_ANSWER : LEASE_ANSWER).decode(body);

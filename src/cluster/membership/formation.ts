@@ -27,7 +27,7 @@ import type { NodeConfig, NodeDirectory } from "../local/node/node-config.ts";
 import { callEach } from "../peers/pacing/call-each.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
-import type { KnockMessage, KnockReply, PeerRequest, Sender } from "../peers/peer-messages.ts";
+import type { KnockMessage, KnockReply, PeerRequest } from "../peers/peer-messages.ts";
 import { hasCluster, readRefusal, refuseOtherVersion, uncertified } from "../peers/peer-refusal.ts";
 import { addressObjection } from "./first-seed.ts";
 import { FoundingClaim, type Rival } from "./founding-claim.ts";
@@ -37,7 +37,6 @@ import {
   type FormedCluster,
   type JoinRequest,
   NO_CLAIM,
-  answerToJoin,
   askToJoin,
   readRequest,
 } from "./join-messages.ts";
@@ -110,10 +109,11 @@ export class Formation {
    * Responds to a joining node. Throws `duplicate-node-id` if the name is taken, and `bad-request` for a malformed
    * request.
    */
-  answer({ body }: KnockMessage, { version }: Sender): KnockReply {
+  answer({ body }: KnockMessage): KnockReply {
     const request = readRequest(body);
     const of = this.local === undefined ? this.asFresh(request) : asMember(this.local, request);
-    if (request.isClaiming === undefined) return { kind: "knock", body: answerToJoin(of, version) };
+    if (request.isClaiming === undefined)
+      return { kind: "knock", body: CLAIM_ANSWER.encode({ ...NO_CLAIM, of }) };
     const { isClaiming, rivals } = of.kind === "fresh" ? this.claim : NO_CLAIM;
     const view = this.local?.view;
     const namesake = view?.layout.members.find(({ name }) => name === request.member.name);

@@ -19,7 +19,6 @@ import {
 } from "../../base/encoding/message-table.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
-import { has } from "../peers/capabilities.ts";
 import { LINKS_KEPT, type PeerClient } from "../peers/peer-client.ts";
 import type { HintsHeldMessage, HintsHeldReply, PeerReply } from "../peers/peer-messages.ts";
 import type { DatagramCalls } from "./datagram-calls.ts";
@@ -56,11 +55,9 @@ export class HintQuestions {
   }
 
   #needsLink(member: NodeId): boolean {
-    const { config, cluster, view } = this.#node;
+    const { config, view } = this.#node;
     if (view.planned.size <= LINKS_KEPT || !config.trustsDatagrams) return true;
     if (this.#linked.has(member) || !view.isUp(member)) return true;
-    const version = cluster.versions.of(member);
-    if (version !== undefined && !has(version, "hintsByDatagram")) return true;
     return this.#peers.isConnected(member) || this.#peers.cannotCall(member);
   }
 

@@ -17,12 +17,10 @@ import {
   struct,
   text,
   variants,
-  varint,
 } from "../../base/encoding/message-table.ts";
 import { HutchError } from "../../base/errors.ts";
 import { MEMBER_TEXT_BYTES_MAX } from "../../ring/layout.ts";
 import type { ClusterIds } from "../../storage/store.ts";
-import { has } from "../peers/capabilities.ts";
 import type { KnockAnswer } from "../peers/peer-knock.ts";
 import type { FailedReply, KnockMessage } from "../peers/peer-messages.ts";
 import type { Hello } from "../peers/peer-protocol.ts";
@@ -64,9 +62,6 @@ const of = variants(
   { fresh: [0, struct({ member: newcomer.member })], formed: [1, FORMED], forked: [2, FORKED] },
   "answer",
 );
-/** What a node without `unpaddedMessages` sends and expects in response to version 1. */
-const PADDED = struct({ padding: struct({ a: varint, b: varint, c: varint }), of });
-export const PADDED_JOIN_ANSWER: Message<ValueOf<typeof PADDED>> = message(PADDED, VERSION);
 
 const address = text(MEMBER_TEXT_BYTES_MAX);
 const ANSWER_WITH_CLAIM = struct({
@@ -88,12 +83,6 @@ export function readRequest(body: Uint8Array): JoinRequest {
   return readSent(() => table.decode(body), "Cannot read the join request: ");
 }
 
-/** The response to a request without a claim, on a link of that protocol version. */
-export function answerToJoin(of: ClaimAnswer["of"], version: number): Uint8Array {
-  if (has(version, "unpaddedMessages")) return CLAIM_ANSWER.encode({ ...NO_CLAIM, of });
-  return PADDED_JOIN_ANSWER.encode({ padding: { a: 0, b: 0, c: 0 }, of });
-}
-
 /** @throws HutchError `duplicate-node-id`; anything else says why there is no response */
 export async function askToJoin(
   knock: (message: KnockMessage) => Promise<KnockAnswer>,
@@ -105,8 +94,6 @@ export async function askToJoin(
       : CLAIM_REQUEST.encode({ ...request, isClaiming });
   const { hello, reply } = await knock({ kind: "knock", body });
   if (reply.kind !== "knock") throw errorOf(reply);
-  if (reply.body[0] === VERSION)
-    return { ...NO_CLAIM, of: PADDED_JOIN_ANSWER.decode(reply.body).of, hello };
   return { ...CLAIM_ANSWER.decode(reply.body), hello };
 }
 

@@ -18,9 +18,9 @@ import { ECHO_WAIT_MS_MAX, LOSSY_TAIL_MS } from "../peers/health/aside-verdict.t
 import type { OwnDelay } from "../peers/health/own-delay.ts";
 import { type Topics, hear } from "../peers/topics.ts";
 import {
+  LEASE_ANSWER,
   LEASE_QUESTION,
   decodeLease,
-  encodeLease,
   type LeaseAnswer,
   type LeaseQuestion,
 } from "./aside-messages.ts";
@@ -82,7 +82,7 @@ export class SlowNodes implements Mechanism {
 
   async #answer(body: Uint8Array, from: NodeId): Promise<Uint8Array> {
     const granted = await this.#lease.grant(from, LEASE_QUESTION.decode(body));
-    return encodeLease(granted, this.#node.cluster.versions.of(from) ?? 0);
+    return LEASE_ANSWER.encode(granted);
   }
 
   stop(): void {

@@ -7,8 +7,8 @@
  *   route id       u32, if it has one
  *   bucket text | key bytes | write (`peer-codec-write.ts`)
  *
- * A new flag takes the next bit, and a line each in `flagsOf` and `decodeCoordinate`. A write that has it is refused on
- * its way to an older node, unless the flag is declared as advisory (`writes-of-version-16.ts`).
+ * A new flag takes the next bit, and a line each in `flagsOf` and `decodeCoordinate`. The previous release cannot read
+ * it, so it is set only at the newest cluster version (`cluster-version.ts`).
  */
 import { type ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
 import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
@@ -43,7 +43,7 @@ const FLAGS_MAX = 2 ** Object.keys(FLAGS).length - 1;
 
 const BUCKET = new RepeatedText();
 
-export function flagsOf(message: CoordinateMessage): number {
+function flagsOf(message: CoordinateMessage): number {
   const { request } = message;
   return (
     (message.forwarder === undefined ? 0 : FLAGS.forwarder) |
@@ -69,7 +69,7 @@ export function encodeCoordinate(writer: ByteWriter, message: CoordinateMessage)
   encodeWriteRequest(writer, message.request);
 }
 
-export function encodeForwarder(writer: ByteWriter, forwarder: Forwarder): void {
+function encodeForwarder(writer: ByteWriter, forwarder: Forwarder): void {
   writeNodeId(writer, forwarder.node);
   writer.varint(forwarder.layoutVersion);
   writer.bytes(forwarder.digest);

@@ -36,7 +36,6 @@ import {
   type ReadMessage,
   type SideEntry,
 } from "./peer-messages.ts";
-import { decodeStrongWriteOf16, decodeWriteOf16 } from "./writes-of-version-16.ts";
 
 /**
  * Frozen: the codes are on the wire, and the gaps are not used again. 127 wraps another request, and codes from 128 on
@@ -161,12 +160,10 @@ export function decodeRequest(code: number, reader: ByteReader): PeerRequest | u
       return decodeHint(reader);
     case REQUEST_CODES.coordinate:
       return decodeCoordinate(reader);
-    case REQUEST_CODES.strong: {
-      const body = reader.view();
-      return decodeStrongWriteOf16(body) ?? { kind: "strong", body };
-    }
+    case REQUEST_CODES.strong:
+      return { kind: "strong", body: reader.view() };
     default:
-      return decodeWriteOf16(code, reader) ?? RARE.read(code, reader);
+      return RARE.read(code, reader);
   }
 }
 

@@ -18,7 +18,6 @@ import type { Stage } from "../../base/concurrency/stages.ts";
 import { type Waiter, rejectLater } from "../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { CallTable } from "./call-table.ts";
-import { has } from "./capabilities.ts";
 import { type Compressed, PLAIN_BYTES_MAX, compressedOf } from "./compressed-records.ts";
 import { LinkDelay } from "./health/link-delay.ts";
 import { Breaker } from "./health/peer-breaker.ts";
@@ -45,7 +44,6 @@ import {
   setBudget,
   writeRequestFrame,
 } from "./peer-protocol.ts";
-import { decodeReplyOf16, translateFramesTo16 } from "./writes-of-version-16.ts";
 
 export const WAITING_COUNT_MAX = 4096;
 export const WAITING_BYTES_MAX = 4 * 1024 * 1024;
@@ -315,21 +313,11 @@ export class PeerLink implements ConnectionEvents, Flushable {
         return true;
       });
     }
-    if (!has(version, "writeFlags"))
-      translateFramesTo16(batch, BATCH_HEAD_BYTES, (id, error) => this.withdraw(id, error));
     if (batch.length === BATCH_HEAD_BYTES) return;
     counters.batches++;
     counters.bytesOut += batch.length;
     if (batch.length >= TRANSFER_BYTES) this.transferMs = nowMs;
     this.connection.send(sealBatch(batch, nowMs - this.connection.dialedMs));
-  }
-
-  /** Fails a call whose frame was taken out of its batch. */
-  private withdraw(id: number, error: unknown): void {
-    const call = this.calls.get(id)!; // only unsettled calls get into a batch
-    if (call.isProbe) this.breaker.probeAbandoned();
-    this.remove(call);
-    rejectLater(call.waiter, error);
   }
 
   message(bytes: Uint8Array): void {
@@ -353,8 +341,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
       throw new DecodeError("Cannot take message: it is a response to no pending request");
     const call = this.calls.get(frames.id);
     if (call === undefined || !call.isSent) return;
-    const sent = frames.readReply();
-    const reply = call.wanted === "coordinated" ? decodeReplyOf16(sent) : sent;
+    const reply = frames.readReply();
     if (reply.kind !== call.wanted && reply.kind !== "failed")
       throw new DecodeError(`Cannot take reply: want ${call.wanted}, got ${reply.kind}`);
     this.remove(call);

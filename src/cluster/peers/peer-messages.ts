@@ -378,8 +378,6 @@ export type PeerPriority = "replica" | "client" | "repair";
 /** The node at the other end of a link. It has presented the cluster's id. */
 export interface Sender {
   readonly node: NodeId;
-  /** The protocol version of the link. */
-  readonly version: number;
   /** The names in its verified certificate; `undefined` without TLS. */
   readonly certified: readonly string[] | undefined;
 }

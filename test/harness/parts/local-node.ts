@@ -166,7 +166,9 @@ export class TestDirectory implements NodeDirectory {
 
   settle(): void {}
 
-  refusePeersBefore(): void {}
+  refusePeersBefore(peerVersionMin: number): void {
+    this.identity = { ...this.identity, peerVersionMin };
+  }
 
   identityOfSnapshot(): Uint8Array {
     return this.identity.nodeId;

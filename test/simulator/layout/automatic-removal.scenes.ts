@@ -4,7 +4,6 @@
  */
 import { Prng } from "../../../src/base/prng.ts";
 import type { FindingsReport } from "../../../src/administration/findings.ts";
-import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster, type SimClusterOptions } from "../../../src/simulator/cluster.ts";
 import type { Heard } from "../../../src/simulator/clients.ts";
 import { checkCutOffHost } from "../../../src/simulator/cut-off-host.ts";
@@ -519,12 +518,6 @@ function witnessesDie(run: RemovalRun): void {
   run.finds("removal-blocked", "more than 2 hosts", OF_OTHER_RACK);
 }
 
-function twoBesideOlderNode(run: RemovalRun): void {
-  run.cluster.cutOff(PAIR);
-  run.keepsAll(OVERDUE_MS);
-  run.finds("removal-blocked", "known to be upgraded", OF_OTHER_RACK);
-}
-
 /** The pair renews its leases under a layout of eight hosts, and so has to stay. */
 function twoMissNinth(run: RemovalRun): void {
   const { cluster } = run;
@@ -554,8 +547,6 @@ function witnessIsRemovedByHand(run: RemovalRun): void {
 
 const PASSING_OVER = { passOverAfterMs: "5s" };
 const NINE = { nodes: 9, racks: 3 };
-const FIRST_IS_OLDER: SimClusterOptions["ports"] = ({ name }) =>
-  name === "n1" ? { parameters: { announcedVersion: VERSIONS.min } } : {};
 
 type Scenario = readonly [name: string, shape: SimClusterOptions, play: (run: RemovalRun) => void];
 
@@ -618,7 +609,6 @@ export const REMOVAL_SCENARIOS: readonly Scenario[] = [
   ["two of nine hosts that are cut off lose no write", NINE, (run) => areCutOffTogether(run, PAIR)],
   ["the nodes of one host are one witness", NINE, twinsAreOneWitness],
   ["three dead hosts of nine stay, and the others keep their leases", NINE, witnessesDie],
-  ["two hosts stay during an upgrade", { ...NINE, ports: FIRST_IS_OLDER }, twoBesideOlderNode],
   [
     "two of eight hosts stay if they have missed a ninth",
     { nodes: 8, racks: 3, flags: PASSING_OVER },

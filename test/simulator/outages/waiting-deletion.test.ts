@@ -10,7 +10,6 @@ import {
   IMPORT_MARKS_MAX,
   MARK_MS,
 } from "../../../src/cluster/local/node/import-marks.ts";
-import { DELETION_ENTRY } from "../../../src/cluster/whole-buckets/deletion/deletion-table.ts";
 import type { SimClusterOptions } from "../../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { Site } from "../../backup/fixture.ts";
@@ -255,18 +254,6 @@ test("waiting jobs are cancelled, outlast ended ones, and have a limit of their 
   scene.swap([node], [node, fallback]);
   cluster.world.run(10_000);
   expect(scene.keys).toEqual(["u/hidden"]);
-});
-
-test("beside a node of the previous release a job fails, and is stored as that release reads it", () => {
-  const ports = ({ name }) => ({ parameters: name === "n3" ? { announcedVersion: 16 } : {} });
-  const scene = new Scene({ ports });
-  const lines = scene.exported();
-  scene.swap([scene.fallback], []);
-  expect(scene.post(scene.node, "/v1/import/b", lines)).toContain('"errors":[]');
-  const problem = expect.stringContaining("does not respond");
-  expect(scene.job(scene.begin())).toMatchObject({ state: "failed", problem, deleted: 2 });
-  const [job] = scene.cluster.clusterOf(scene.node).clients.deletions.all();
-  expect(DELETION_ENTRY.encode(job!)[0]).toBe(1);
 });
 
 test("the command and the client end after the first pass, and say that the job goes on", async () => {

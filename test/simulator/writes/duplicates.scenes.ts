@@ -3,13 +3,11 @@
  * Each scenario returns what is wrong, "" for nothing.
  */
 import { Prng } from "../../../src/base/prng.ts";
-import { hasWriteId } from "../../../src/causality/payload.ts";
 import { History } from "../../../src/checkers/history.ts";
 import { checkSoleWriters, SOLE_WRITER } from "../../../src/checkers/sole-writer.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
 import { STEADY_AFTER_MS } from "../../../src/cluster/local/node/steadiness.ts";
 import { PeerError } from "../../../src/cluster/peers/peer-messages.ts";
-import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { ClientRun } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { readAll, storyOf } from "../../../src/simulator/run-parts.ts";
@@ -198,41 +196,6 @@ function writeAlone(key: Key, init: RequestInit): string {
   return key.expect("new and twice");
 }
 
-function besideOlderMember(seed: number): string {
-  let idCount = 0;
-  const tap = (record) => {
-    for (const { values } of record)
-      idCount += values.filter((own) => hasWriteId(own.payload)).length;
-  };
-  const older = new Set(["n1", "n2", "n3"]);
-  const ports = ({ name }) => ({
-    parameters: older.has(name) ? { announcedVersion: VERSIONS.min } : {},
-  });
-  const key = new Key(seed, { tap, ports });
-  const { cluster } = key;
-  const writeThrough = (nodes: number[]): number => {
-    for (const node of nodes) key.ask(node, put("x", KEYED), `${PATH}${node}-${cluster.nowMs}`);
-    return idCount;
-  };
-  for (const node of [0, 1]) {
-    cluster.crash(node);
-    older.delete(cluster.names[node]);
-    cluster.restart(node);
-    cluster.quiesce();
-  }
-  const counts = [writeThrough([0, 1, 2])];
-  // Neither node knows the version of the third one afterwards.
-  for (const node of [0, 1, 2]) cluster.crash(node);
-  for (const node of [0, 1]) cluster.restart(node);
-  cluster.world.run(60_000);
-  counts.push(writeThrough([0, 1]));
-  older.clear();
-  cluster.restart(2);
-  cluster.quiesce();
-  counts.push(Math.sign(writeThrough([0, 1, 2])));
-  return unless(counts.join() === "0,0,1", { counts });
-}
-
 /** The other two replicas acknowledge a write that has not reached `late` yet. */
 function missedBy(key: Key, late: number, coordinator: number): void {
   const { id } = key.local(late);
@@ -397,7 +360,6 @@ export const DUPLICATE_SCENARIOS: Readonly<Record<string, (seed: number) => stri
   "a write that was stored twice is read once": unreplaced,
   "an equal value of a node whose clock is behind stays": equalValueOfSlowClock,
   "a later write with the same Idempotency-Key and body stays": reusedKey,
-  "no write has an id until every member is known to read it": besideOlderMember,
   "a blind put at the next replica replaces the value that it has missed": nextCoordinator,
   "a blind put at a replica that was paused replaces the value that it has missed":
     returningCoordinator,

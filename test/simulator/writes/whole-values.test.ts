@@ -247,19 +247,6 @@ describe("at two coordinators", () => {
   });
 });
 
-test("beside a node of the previous release, replace is refused and a PUT may still ask", () => {
-  const ports = ({ name }) => ({
-    parameters: name === "n3" ? { announcedVersion: VERSIONS.min } : {},
-  });
-  const { cluster, patch } = shop({}, new SimCluster("older", { nodes: 3, ports }).form());
-  expect(patch(0, { replace: 1 })).toMatchObject({
-    status: 501,
-    text: expect.stringContaining("n3"),
-  });
-  expect(patch(0, { increment: 1 }).status).toBe(200);
-  expect(put(cluster, 1, "k", "plain", { "X-Replace-Crdt": "true" }).status).toBe(204);
-});
-
 describe("the TTL never, in a bucket with a ttl", () => {
   const NEVER = { "X-TTL": "never" };
   const KINDS = { ordinary: ORDINARY.ordinary, ...EXACT };

@@ -9,7 +9,6 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";
-import { isReplacement } from "../../../causality/change.ts";
 import { type LargeValue, hasManifest, manifestOf } from "../../../causality/large-value.ts";
 import type {
   BoundedResult,
@@ -151,8 +150,6 @@ export class KeyRequests {
 
   write(bucketName: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult> {
     return new Promise((resolve, reject) => {
-      if (request.kind === "patch" && isReplacement(request.value))
-        this.#node.cluster.versions.expectAll("wholeCrdts", "write a whole value as a CRDT");
       this.writes.write(bucketName, key, request, { resolve, reject });
     });
   }

@@ -268,7 +268,7 @@ class LocalWrite implements Decision, Waiter<void> {
     const { time, data } = this.#node;
     const { place, request } = this.#write;
     this.#nowMs = time.trusted.nowMsForWrite();
-    plan.attempt = attemptOf(this.#node, this.#here.linked, this.#write, this.#set);
+    plan.attempt = attemptOf(this.#here.linked, this.#write, this.#set);
     if (request.condition.kind === "command") plan.readAgeMs = ageOfRead(this.#node, this.#write);
     else if (request.kind === "put") this.#followFastestClock();
     try {

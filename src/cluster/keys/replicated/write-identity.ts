@@ -19,7 +19,6 @@ export function nameRoute({ ports }: LocalNode, write: PendingWrite): void {
 
 /** Under last write wins, the timestamps order all versions. */
 export function attemptOf(
-  node: LocalNode,
   linked: LinkedClusters | undefined,
   { place, request, routeId, mayBeStored = false }: PendingWrite,
   set: ReplicaSet,
@@ -28,7 +27,6 @@ export function attemptOf(
   if ((!hasKey && routeId === 0) || !mayBeMintedTwice(request)) return ONLY_ATTEMPT;
   const { conflicts, links } = place.bucket.properties;
   if (conflicts === "lww" || set.holders.length === 1) return ONLY_ATTEMPT;
-  if (!node.upgrade.isFinished) return ONLY_ATTEMPT;
   if (links.length > 0 && linked?.readWriteIds(place.bucket) !== true) return ONLY_ATTEMPT;
   return { writeId: writeIdOf(hasKey ? hashOfKeyed(request) : routeId), isRepeat: mayBeStored };
 }

@@ -15,7 +15,6 @@ import { HutchError, attempt } from "../../../base/errors.ts";
 import { HLC_STEPS_PER_MS } from "../../../causality/hlc.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { WriteBatch } from "../../../storage/store.ts";
-import { has } from "../../peers/capabilities.ts";
 import { hear, isExpected, survey } from "../../peers/topics.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import type { LocalNode } from "./local-node.ts";
@@ -97,17 +96,11 @@ export class ImportMarks {
     return IMPORTS_ANSWER.encode(await this.#answerHere(bucket, untilHlc));
   }
 
-  /** Does not wait for the slower half. Members of the previous release do not count: no deletion waits beside them. */
+  /** Does not wait for the slower half. */
   #storeAtHalf(bucket: string, untilHlc: number): Promise<void> {
-    const { id, view, cluster, upgrade } = this.#node;
-    const isAble = (member: NodeId, ifUnknown: boolean): boolean => {
-      const version = cluster.versions.of(member);
-      return (
-        upgrade.isFinished || (version === undefined ? ifUnknown : has(version, "importMarks"))
-      );
-    };
-    const members = [id, ...view.others].filter((member) => isAble(member, true));
-    const asked = members.filter((member) => view.isUp(member) && isAble(member, false));
+    const { id, view } = this.#node;
+    const members = [id, ...view.others];
+    const asked = members.filter((member) => view.isUp(member));
     const neededCount = Math.ceil(members.length / 2);
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     let storedCount = 0;

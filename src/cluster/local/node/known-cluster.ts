@@ -13,7 +13,6 @@ import { PeerHealth } from "../view/peer-health.ts";
 import { Relay } from "../view/relay.ts";
 import { ReplicaSets } from "../view/replica-sets.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
-import { MemberVersions } from "./member-versions.ts";
 import { LeftOver } from "./left-over.ts";
 import type { NodeConfig, NodeDirectory } from "./node-config.ts";
 import type { NodeEvents } from "./node-events.ts";
@@ -38,8 +37,6 @@ export class KnownCluster {
   readonly leftOver = new LeftOver();
   /** The partitions with a state that a read could not write back to the new replicas. The handover has to bring it. */
   readonly owedPartitions = new Set<number>();
-  /** The protocol versions of the members. */
-  readonly versions: MemberVersions;
   readonly aside: StandAside;
   /** Sends the requests that need one certain node. */
   readonly relay: Relay;
@@ -55,7 +52,6 @@ export class KnownCluster {
     this.views = views;
     this.copies = new BucketCopies(buckets, views);
     this.replicaSets = new ReplicaSets(views, peers);
-    this.versions = new MemberVersions(views, peers);
     this.aside = new StandAside(clock, (node) =>
       generationOf(views.view.members.get(node)?.record.incarnation ?? 0),
     );

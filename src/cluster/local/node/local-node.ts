@@ -24,7 +24,7 @@ import { FastestClock } from "../replica/fastest-clock.ts";
 import { TrustedClock } from "../replica/trusted-clock.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
-import { FinishedUpgrade } from "./finished-upgrade.ts";
+import { ClusterVersion } from "./cluster-version.ts";
 import { Horizon } from "./horizon.ts";
 import { KnownCluster } from "./known-cluster.ts";
 import { LocalBuckets } from "./local-buckets.ts";
@@ -85,7 +85,7 @@ export class LocalNode {
   readonly time: NodeTime;
   readonly buckets: LocalBuckets;
   readonly cluster: KnownCluster;
-  readonly upgrade: FinishedUpgrade;
+  readonly clusterVersion: ClusterVersion;
   readonly data: LocalData;
   readonly work: NodeWork;
 
@@ -108,7 +108,7 @@ export class LocalNode {
     const newStamp = () => ({ hlc: this.tick(), node: this.id });
     this.buckets = new LocalBuckets(this, views, newStamp, () => this.#bucketsChanged());
     this.cluster = new KnownCluster(this, views);
-    this.upgrade = new FinishedUpgrade(this);
+    this.clusterVersion = new ClusterVersion(this);
     warnOfMangledName(this.buckets, this.events, logger);
     this.data = new LocalData(this);
     this.work = new NodeWork(this, parts.stages);

@@ -69,7 +69,7 @@ export const NODE_PARAMETERS = {
   pointPageBytes: 2 * 1024 * 1024,
   /** A message of the check of a link ends with the state that reaches this size. */
   linkBatchBytes: 4 * 1024 * 1024,
-  /** The protocol version that gossip announces. The other members use no later capability beside this node. */
+  /** The protocol version that gossip announces. An older one holds the cluster version back. */
   announcedVersion: VERSIONS.max,
 };
 

@@ -19,7 +19,6 @@ import { DecodeError, readSent } from "../../../base/encoding/byte-reader.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
 import { type NodeId, generationOf } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { has } from "../../peers/capabilities.ts";
 import { isStrongWrite } from "../../peers/forwarded-writes.ts";
 import { FAILING_TAIL_MS } from "../../peers/health/link-delay.ts";
 import type { StandAside } from "../../peers/health/stand-aside.ts";
@@ -40,7 +39,6 @@ import {
   RELAY_ANSWER,
   RELAY_QUESTION,
 } from "../../peers/relay-messages.ts";
-import { decodeReplyOf16, writeAs16 } from "../../peers/writes-of-version-16.ts";
 import type { ViewHolder } from "./view-holder.ts";
 
 /** The members that one request considers as its relay. Without a fit one, it takes the direct link. */
@@ -48,15 +46,9 @@ const CANDIDATES_MAX = 8;
 /** A relay gives up this long before the origin, whose link to it would otherwise count a timeout. */
 const RETURN_MS = 20;
 
-/** As in `node/member-versions.ts`, which also knows the members to which no link has opened. */
-export interface Versions {
-  of(node: NodeId): number | undefined;
-}
-
 interface Parts {
   readonly views: ViewHolder;
   readonly aside: StandAside;
-  readonly versions: Versions;
 }
 
 export class Relay implements Caller {
@@ -136,25 +128,23 @@ export class Relay implements Caller {
     timeoutMs: number,
     priority: PeerPriority,
   ): Promise<PeerReply> {
-    const { views, versions } = this.#cluster;
+    const { views } = this.#cluster;
     const untilMs = this.#clock.monoMs() + timeoutMs;
     // The data of a request need not outlive its `send`.
     const encoded = RELAYED_REQUEST.encode(request);
-    const version = Math.min(VERSIONS.max, versions.of(target) ?? VERSIONS.min);
-    const isTranslated = request.kind === "coordinate" && !has(version, "writeFlags");
     const body = RELAY_QUESTION.encode({
       origin: views.view.self,
       target,
       generation: generationOf(views.view.incarnationOf(target)),
-      version,
-      request: isTranslated ? writeAs16(request) : encoded,
+      version: VERSIONS.min,
+      request: encoded,
     });
     this.sentCount++;
     // A leader that stands aside passes no write on, so without its lease this node would depose its successor.
     const isStrong =
       request.kind === "coordinate" ? isStrongWrite(request.request) : request.kind === "strong";
     if (isStrong) this.#peers.onLate?.(target);
-    const outcome = outcomeOf(await this.#hand(relay, body, timeoutMs, priority), isTranslated);
+    const outcome = outcomeOf(await this.#hand(relay, body, timeoutMs, priority));
     if (typeof outcome !== "string") return outcome;
     // The fault may be the target's, and the direct link sees no late write while requests go around it.
     this.#peers.onLate?.(target);
@@ -183,9 +173,7 @@ export class Relay implements Caller {
   /** Passes an envelope on, or has `handler` serve its request if this node is the target. */
   receive(body: Uint8Array, budgetMs: number, handler: PeerHandler, to: Waiter<PeerReply>): void {
     const { view } = this.#cluster.views;
-    const { origin, target, generation, version, request } = readSent(() =>
-      RELAY_QUESTION.decode(body),
-    );
+    const { origin, target, generation, request } = readSent(() => RELAY_QUESTION.decode(body));
     const isKnown =
       view.members.has(origin) && generation === generationOf(view.incarnationOf(target));
     if (!isKnown || (target !== view.self && !this.#isSound(target)))
@@ -200,7 +188,7 @@ export class Relay implements Caller {
     const reject = (thrown: unknown): void =>
       thrown instanceof HutchError ? resolve(failedReplyOf(thrown)) : to.reject(thrown);
     try {
-      const sender = { node: origin, version, certified: undefined };
+      const sender = { node: origin, certified: undefined };
       const opened = readSent(() => RELAYED_REQUEST.decode(request));
       handler.handle(opened, sender, budgetMs, { resolve, reject });
     } catch (thrown) {
@@ -217,13 +205,11 @@ function answerOf(
 }
 
 /** A link may replace a reply by a refusal, so only an envelope can say that a request was not sent. */
-function outcomeOf(answer: PeerReply, isTranslated: boolean): PeerReply | PeerError["outcome"] {
+function outcomeOf(answer: PeerReply): PeerReply | PeerError["outcome"] {
   if (answer.kind !== "relay") return "unknown";
   const opened = attempt(DecodeError, () => {
     const { outcome, reply } = RELAY_ANSWER.decode(answer.body);
-    if (outcome !== "replied") return outcome;
-    const decoded = RELAYED_REPLY.decode(reply);
-    return isTranslated ? decodeReplyOf16(decoded) : decoded;
+    return outcome === "replied" ? RELAYED_REPLY.decode(reply) : outcome;
   });
   return opened ?? "unknown";
 }

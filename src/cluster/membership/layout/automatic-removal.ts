@@ -214,13 +214,13 @@ export class AutomaticRemoval implements Mechanism {
   }
 
   #localObstacle(): string {
-    const { view, config, upgrade } = this.#node;
+    const { view, config } = this.#node;
     const passesOver = config.passOverAfterMs > 0;
     return (
       membershipObstacle(view, passesOver) ||
-      hostObstacle(view, upgrade.isFinished) ||
+      hostObstacle(view) ||
       replicaObstacle(view, factorsOf(this.#node)) ||
-      this.#missed.obstacle(view, upgrade.isFinished)
+      this.#missed.obstacle(view)
     );
   }
 

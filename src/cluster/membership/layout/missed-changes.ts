@@ -53,14 +53,10 @@ export class MissedChanges {
     for (const n of factors) this.#usedUntilMs.set(n, Infinity);
   }
 
-  /**
-   * A clause for `hutch doctor`, or "" if all members that are down need their leases and cannot renew them.
-   *
-   * @param isUpgraded as in `hostObstacle`
-   */
-  obstacle(view: ClusterView, isUpgraded: boolean): string {
+  /** A clause for `hutch doctor`, or "" if all members that are down need their leases and cannot renew them. */
+  obstacle(view: ClusterView): string {
     const unaware = view.down.find(
-      (id) => this.#mayWriteAlone(view, id) || this.#mayRenewLease(view, id, isUpgraded),
+      (id) => this.#mayWriteAlone(view, id) || this.#mayRenewLease(view, id),
     );
     if (unaware === undefined) return "";
     return (
@@ -79,7 +75,7 @@ export class MissedChanges {
       .some((layout) => layoutObstacle(layout, factors, (id) => !down.includes(id)) !== "");
   }
 
-  #mayRenewLease(view: ClusterView, member: NodeId, isUpgraded: boolean): boolean {
+  #mayRenewLease(view: ClusterView, member: NodeId): boolean {
     const joined = this.#layouts.find(({ members }) => members.some(({ id }) => id === member));
     const oldest = Math.max(ackedBy(view.state, member), joined?.version ?? 0);
     const lost = [...this.#lost.values()].filter(({ version }) => version > oldest);
@@ -87,7 +83,7 @@ export class MissedChanges {
     return this.#layouts
       .filter(({ version }) => version >= oldest)
       .map((layout) => Hosts.inLayout(layout))
-      .some((hosts) => hosts.countOf(silent) > (isUpgraded ? hosts.atOnceMax : 1));
+      .some((hosts) => hosts.countOf(silent) > hosts.atOnceMax);
   }
 }
 

@@ -57,14 +57,11 @@ export function membershipObstacle(view: ClusterView, passesOver = true): string
   return behind === undefined ? "" : `${view.nameOf(behind)} has not caught up`;
 }
 
-/** @param isUpgraded whether all members are known to have left the previous release, whose lease needs one host */
-export function hostObstacle(view: ClusterView, isUpgraded: boolean): string {
+export function hostObstacle(view: ClusterView): string {
   const count = Hosts.inView(view).countOf(downIn(view));
   const { atOnceMax } = Hosts.inLayout(view.layout);
   if (count > atOnceMax)
     return `nodes of more than ${atOnceMax === 1 ? "one host" : `${atOnceMax} hosts`} are down`;
-  if (count > 1 && !isUpgraded)
-    return "nodes of more than one host are down, and not all members are known to be upgraded";
   return "";
 }
 

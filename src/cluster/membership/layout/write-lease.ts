@@ -14,9 +14,6 @@
  *   one that it has acknowledged, so the proposer goes by the least k since that one. It also counts the hosts that
  *   were removed since then, because the node still takes them as witnesses (`missed-changes.ts`).
  * - A lease outlasts a growth of k, by at most `LEASE_MS` from the time at which the node learns of it.
- * - The lease of the previous release needs one host. Several hosts are therefore removed only after the end of the
- *   upgrade, from which no node goes back (`finished-upgrade.ts`). A node of this release always needs k witnesses,
- *   because it may be cut off before it learns of that end. A proposer of the previous release removes only one host.
  * - More than k hosts that are cut off together keep their leases, and are not removed. If some of them return and the
  *   others do not, those others are removed with the writes that only they hold.
  */

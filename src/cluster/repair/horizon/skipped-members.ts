@@ -10,13 +10,12 @@
  * - A later incarnation counts as a return. So does a time in which this node could have missed one: a pause, or the
  *   loss of half of the members.
  * - The other members have all writes before the result, and a layout change hands those over to the new replicas.
- * - Members of the previous release cannot read whom a round skips, so none is skipped until the upgrade has ended.
  */
 import type { NodeId } from "../../../gossip/member.ts";
 import type { HorizonTimes } from "../../local/node/horizon.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 
-type NodeParts = NodeWith<"cluster" | "events" | "upgrade" | "view">;
+type NodeParts = NodeWith<"cluster" | "events" | "view">;
 
 /** One outage of a member. Its fate is decided once. */
 export interface Skip {
@@ -48,8 +47,8 @@ export class SkippedMembers {
 
   /** The outages that a round skips if it begins now. */
   current(): readonly Skip[] {
-    const { view, cluster, upgrade } = this.#node;
-    if (!upgrade.isFinished || !this.#hasMajority) return [];
+    const { view, cluster } = this.#node;
+    if (!this.#hasMajority) return [];
     const absent = view.down.filter((id) => view.state.absences.has(id));
     for (const member of [...cluster.downtimes.overdue, ...absent])
       this.#open.getOrInsert(member, {

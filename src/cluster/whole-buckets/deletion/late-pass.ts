@@ -12,7 +12,6 @@
  *   start that have forgotten no mark. They are more than half of the largest size that the cluster can have had, so
  *   one of them has the mark. The job's own node need not have been up.
  * - The deletion replaces only what was read. An import that is marked after the question is concurrent with it.
- * - The previous release marks nothing, so a job can wait only if it began after the end of the upgrade.
  * - A linked cluster marks nothing here, so the bucket has no link, and has had the same properties throughout.
  *
  * In doubt the job fails, and keeps the key. A pass that finds no old key asks nothing, and an import does not fail it.

@@ -203,11 +203,10 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     };
   }
 
-  /** A node of the previous release would not mark its imports. */
   #newWait(): DeletionWait | undefined {
-    const { view, upgrade } = this.#parts.node;
+    const { view } = this.#parts.node;
     const openCount = this.all().filter((job) => !hasEnded(job)).length + this.#beginningCount;
-    if (!upgrade.isFinished || openCount > DELETIONS_WAITING_MAX) return undefined;
+    if (openCount > DELETIONS_WAITING_MAX) return undefined;
     const members = [...view.planned.keys()];
     return { members, removedCount: view.state.removed.size, awaited: [] };
   }

@@ -33,7 +33,6 @@ import { DEFAULT_BUCKET_PROPERTIES, type ExportedKey } from "../../../quorum/ope
 import type { RequestGate } from "../../keys/request/request-gate.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { has } from "../../peers/capabilities.ts";
 import type { KeptScans } from "../listing/kept-scans.ts";
 import type { ChangeFeed } from "../watching/change-feed.ts";
 import { type FeedPosition, positionAt } from "../watching/changes-message.ts";
@@ -77,8 +76,10 @@ export class RecoveryPoints implements RecoveryPointApi {
     const round = new PointRound(this.#node, this.#answers);
     const members = [...round.view.planned.keys()];
     const earlier = new Map(before?.nodes.map(({ node, since, until }) => [node, until ?? since]));
-    const question = (node: NodeId): PointQuestion =>
-      this.#positionQuestion(node, earlier.get(node));
+    const question = (node: NodeId): PointQuestion => {
+      const position = earlier.get(node);
+      return position ? { kind: "positionAfter", earlier: position } : { kind: "position" };
+    };
     const reached = await round.ask(members, question, POSITION.decode);
     if (!round.hasQuorums(reached, DEFAULT_BUCKET_PROPERTIES.n)) throw round.unavailable();
     const drained = await round.ask(
@@ -96,11 +97,6 @@ export class RecoveryPoints implements RecoveryPointApi {
       marker: markerOf({ clusterId, sinceMs, beganMs, nodes }),
       lifetimeMs: this.#lifetimeMs,
     };
-  }
-
-  #positionQuestion(node: NodeId, earlier: FeedPosition | undefined): PointQuestion {
-    const canCheck = has(this.#node.cluster.versions.of(node) ?? 0, "checkedPositions");
-    return earlier && canCheck ? { kind: "positionAfter", earlier } : { kind: "position" };
   }
 
   async page(name: string, marker: string, after: Uint8Array): Promise<ChangedPage> {

@@ -15,13 +15,11 @@ import type { BucketSize } from "../../../administration/reports.ts";
 import type { Caches } from "../../keys/cache/caches.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
-import { has } from "../../peers/capabilities.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import { COUNT_WAIT_MS, LocalSizes, SIZE_AGE_MS } from "./local-sizes.ts";
 import {
   SIZED_BUCKETS_MAX,
   SIZES_ANSWER,
-  SIZES_PADDING,
   SIZES_QUESTION,
   type Amounts,
   type Share,
@@ -155,8 +153,7 @@ export class BucketSizes implements Mechanism {
     if (!view.isServing(node)) return undefined;
     if (node === id) return this.#local.sharesOf(names);
     if (!canReach(this.#node, node)) return undefined;
-    const isPadded = !has(cluster.versions.of(node) ?? 0, "unpaddedMessages");
-    const body = SIZES_QUESTION.encode({ names, padding: isPadded ? SIZES_PADDING : EMPTY_BYTES });
+    const body = SIZES_QUESTION.encode({ names, padding: EMPTY_BYTES });
     return hear(
       cluster.relay,
       node,

@@ -38,8 +38,7 @@ export function failedNames(names: readonly string[], shares: readonly Share[]):
   return new Set(shares.flatMap(({ bucket, keys }) => (bucket === "" ? (names[keys] ?? []) : [])));
 }
 
-/** A node without `unpaddedMessages` sends and expects this after the names. */
-export const SIZES_PADDING: Uint8Array = Uint8Array.of(1);
+/** 0.13.0 pads its question to a member whose version it does not know yet. */
 const question = struct({ names: list(bucket, SIZED_BUCKETS_MAX), padding: rest });
 export const SIZES_QUESTION: Message<ValueOf<typeof question>> = message(question);
 /** A bucket that the node has not counted yet is left out. */
