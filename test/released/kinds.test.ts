@@ -40,6 +40,8 @@ describe.each(releases)("release $name", ({ release }) => {
     world.runUntil(expectKindsUsable(cluster.sendTo("n3")));
     world.runUntil(expectHigherTokens(cluster.sendTo("n3"), made.fencingTokens));
     if (made.early.includes("redis-strong")) world.runUntil(expectMarksKept(cluster.sendTo("n1")));
+    if (made.early.includes("replaced"))
+      world.runUntil(expectReplacementsUsable(cluster.sendTo("n1")));
   });
 
   test("the snapshots of a cluster do the same", () => {
@@ -154,6 +156,23 @@ async function expectMarksKept(send: Send): Promise<void> {
   const shown = async (bucket: string) => (await askWith(send)(`GET /v1/buckets/${bucket}`)).json();
   expect(await shown("redis-strong")).toMatchObject({ strong: true, kindChosen: false });
   expect(await shown("strong-archive")).toMatchObject({ strong: true, readOnly: true });
+}
+
+/** The CRDTs that `replace` has written since 0.13.0. */
+async function expectReplacementsUsable(send: Send): Promise<void> {
+  for (const bucket of ["replaced", "strong-replaced"]) {
+    const patch = async (key: string, change: object) =>
+      (await askWith(send)(`PATCH /v1/kv/${bucket}/${key}`, jsonBody(change))).json();
+    expect(await patch("counter", { increment: 2 })).toBe(42);
+    expect(await patch("set", { remove: [52] })).toEqual([13]);
+    expect(await patch("map", { increment: { visits: 1 }, remove: { tags: ["c"] } })).toEqual({
+      name: "Ann",
+      visits: 3,
+      tags: ["b", "d"],
+      address: { town: "Oslo" },
+      lines: [{ item: "tea" }],
+    });
+  }
 }
 
 async function expectRetriesRecognized(send: Send): Promise<void> {

@@ -38,6 +38,7 @@ export async function writeKinds(ask: Ask): Promise<FencingTokens> {
   await writeRedisTypes(ask, "redis");
   // Its first write makes this bucket strong.
   await writeRedisTypes(ask, "redis-strong");
+  await writeReplacements(ask, "replaced");
   await writeLargeValues(ask);
   await writeOtherBuckets(ask);
   await writeGroups(ask);
@@ -60,6 +61,20 @@ async function writeCrdts(ask: Ask, bucket: string): Promise<void> {
   await patch("emptied", { remove: ["only"] });
   await patch("deleted", { increment: 9 });
   await ask(`DELETE /v1/kv/${bucket}/deleted`);
+}
+
+/** CRDTs that were written as whole values. */
+async function writeReplacements(ask: Ask, bucket: string): Promise<void> {
+  const patch = (key: string, change: object): Promise<Response> =>
+    ask(`PATCH /v1/kv/${bucket}/${key}`, jsonBody(change));
+  await patch("counter", { increment: 3 });
+  await patch("counter", { replace: 40 });
+  await patch("set", { replace: [52, 13] });
+  await ask(`PUT /v1/kv/${bucket}/map`, { body: "plain" });
+  await patch("map", { replace: { old: 1, tags: ["a", "b"] } });
+  const nested = { address: { town: "Oslo" }, lines: [{ item: "tea" }] };
+  await patch("map", { replace: { name: "Ann", visits: 1, tags: ["c", "b"], ...nested } });
+  await patch("map", { increment: { visits: 1 }, add: { tags: ["d"] } });
 }
 
 async function writeRedisTypes(ask: Ask, bucket: string): Promise<void> {
@@ -128,6 +143,8 @@ async function writeStrong(ask: Ask): Promise<FencingTokens> {
   await ask("PUT /v1/buckets/strong", jsonBody({ strong: true }));
   await ask("PUT /v1/buckets/strong-media", jsonBody({ strong: true, ...LARGE }));
   await writeCrdts(ask, "strong");
+  await ask("PUT /v1/buckets/strong-replaced", jsonBody({ strong: true }));
+  await writeReplacements(ask, "strong-replaced");
   await ask("PUT /v1/kv/strong/name", RETRIED.name);
   await ask("PATCH /v1/kv/strong/order", RETRIED.order);
   await ask("PATCH /v1/kv/strong/order", { body: '{"increment":1}' });

@@ -22,7 +22,11 @@ const releases = RELEASES.filter((release) => existsSync(join(release, "operatio
   (release) => ({ name: basename(release), release }),
 );
 
+/** The releases that store a deletion by prefix as one that can wait for a member. */
+const WITH_WAITING_JOBS = ["5e5bf1c"];
+
 describe.each(releases)("release $name", ({ release }) => {
+  const canWait = WITH_WAITING_JOBS.includes(basename(release));
   const textOf = (...path: string[]): string => readFileSync(join(...path), "utf8");
   const { absent, collected, recovered, trimmed, touched, removed, points, scrubbed } = JSON.parse(
     textOf(release, "operations.json"),
@@ -46,11 +50,13 @@ describe.each(releases)("release $name", ({ release }) => {
     // The member that is down may hold hints, so the job deletes all keys, but cannot end as done.
     cluster.waitFor("n1", job, ({ state }) => state !== "running");
     expect(JSON.parse(cluster.ask("n1", job).text)).toMatchObject({
-      state: "failed",
       failed: 0,
-      problem: expect.stringContaining('node "n3" does not respond'),
+      ...(canWait
+        ? { state: "waiting", waitingFor: ["n3"] }
+        : { state: "failed", problem: expect.stringContaining('node "n3" does not respond') }),
     });
     cluster.start("n3", "n3");
+    if (canWait) cluster.waitFor("n1", job, ({ state }) => state === "done");
     for (const name of MEMBERS) {
       cluster.waitFor(name, "/v1/cluster/layout", ({ passedOver }) => passedOver === undefined);
       cluster.waitFor(
