@@ -873,6 +873,9 @@ function factsOf(headers) {
     contentEncoding: headers.get("X-Stored-Encoding") ?? undefined
   };
 }
+function hasVersion({ kind, headers }) {
+  return kind !== "absent" || headers.has("X-Tombstone");
+}
 function absentEntry(key, context) {
   return { kind: "absent", key, value: undefined, context };
 }
@@ -1528,9 +1531,15 @@ class ContextMemory {
     else
       this.#contexts.set(key, [context, chain]);
   }
-  read(key, context, wasAbsent = false) {
+  read(key, context, raw) {
     const readCount = this.chainOf(key).readCount + 1;
-    this.set(key, context, { readCount, isShared: readCount > 1, wasAbsent });
+    const wasAbsent = raw?.kind === "absent";
+    const emptyContext = raw && !hasVersion(raw) ? context : undefined;
+    this.set(key, context, { readCount, isShared: readCount > 1, wasAbsent, emptyContext });
+  }
+  covering(key) {
+    const context = this.get(key);
+    return context === this.chainOf(key).emptyContext ? "" : context;
   }
   join(key, hasOwnRead = false) {
     const chain = this.chainOf(key);
@@ -1965,7 +1974,7 @@ class GetOrSet {
       if (!this.#isUnwritten)
         return false;
       const send = (more) => writes.send(key, { ...write, ...more }, body, turn);
-      const { etag, context } = factsOf(miss.headers);
+      const [{ etag }, context] = [factsOf(miss.headers), replacedBy(miss)];
       const condition = miss.kind === "value" ? ifVersion({ key, etag, context }, miss.headers.has("X-Fencing-Token")) : { ifNoneMatch: "*" };
       const conditional = { ...condition, hasFallback: isOfMinority(miss) };
       let written;
@@ -1976,10 +1985,10 @@ class GetOrSet {
         if (!conditional.hasFallback || !lacksQuorum)
           throw thrown;
         const current = await this.#target.read({ ...write, maxStalenessMs: 0 });
-        const facts = factsOf(current.headers);
-        if (current.kind !== "absent" && (etag === "" || facts.etag !== etag))
+        const isSame = etag !== "" && factsOf(current.headers).etag === etag;
+        if (current.kind !== "absent" && !isSame)
           return false;
-        await send({ context: facts.context });
+        await send({ context: replacedBy(current) });
         return true;
       }
       if (written.siblingCount > 1 && context !== "")
@@ -1994,6 +2003,9 @@ class GetOrSet {
     const reason = error instanceof RequestError ? error.code : messageOf(error);
     this.#calls.platform.warn?.(`getOrSet in bucket "${this.#target.bucket}" went on without the store: ${reason}`);
   }
+}
+function replacedBy(raw) {
+  return hasVersion(raw) ? factsOf(raw.headers).context : "";
 }
 function isOfMinority({ headers }) {
   const [, n, ok] = /n=(\d+), ok=(\d+)/.exec(headers.get("X-Replies") ?? "") ?? [];
@@ -2193,10 +2205,11 @@ class KeyWrites {
   }
   async #send(key, options, idempotencyKey, value, turn, chain) {
     const [calls, contexts] = [this.#calls, this.#contexts];
-    const [known, since] = [contexts.get(key), contexts.writeCount];
+    const isPlain = !options.ifMatch && !options.ifNoneMatch;
+    const known = isPlain || this.isStrong ? contexts.get(key) : contexts.covering(key);
+    const since = contexts.writeCount;
     const remembered = value !== undefined || this.isStrong ? known : "";
     const body = await value;
-    const isPlain = !options.ifMatch && !options.ifNoneMatch;
     const isOwn = options.context === undefined && chain !== undefined;
     let context = options.context ?? remembered;
     const request = this.#requestOf(key, options, idempotencyKey, context, body);
@@ -2840,7 +2853,7 @@ class Bucket {
       this.#writes.isStrong ||= raw.headers.has("X-Fencing-Token");
       const isUsable = !isBounded || context === contexts.get(key) || raw.headers.has("X-Fencing-Token");
       if (turn === undefined)
-        contexts.read(key, isUsable ? context : "", raw.kind === "absent");
+        contexts.read(key, isUsable ? context : "", raw);
       else
         contexts.set(key, context);
       return isBounded ? copyOf(raw) : raw;
@@ -2922,8 +2935,9 @@ class Bucket {
     const begun = await this.#calls.download(this.name, key, this.#callOptions(options, "download"));
     this.#writes.isStrong ||= begun.headers.has("X-Fencing-Token");
     if (begun instanceof Response) {
-      const entry = await entryOf(await readRawEntry(begun), key, bytes());
-      this.#contexts.read(key, entry.context, entry.kind === "absent");
+      const raw = await readRawEntry(begun);
+      const entry = await entryOf(raw, key, bytes());
+      this.#contexts.read(key, entry.context, raw);
       if (entry.kind === "siblings")
         throw new SiblingsError(key, entry.siblings, entry.context);
       return;

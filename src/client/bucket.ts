@@ -180,7 +180,7 @@ export class Bucket<Value, Input = Value> {
       const isUsable =
         !isBounded || context === contexts.get(key) || raw.headers.has("X-Fencing-Token");
       // Only `update` reads in a turn, and it writes with the context of its own read.
-      if (turn === undefined) contexts.read(key, isUsable ? context : "", raw.kind === "absent");
+      if (turn === undefined) contexts.read(key, isUsable ? context : "", raw);
       else contexts.set(key, context);
       return isBounded ? copyOf(raw) : raw;
     };
@@ -348,8 +348,9 @@ export class Bucket<Value, Input = Value> {
     );
     this.#writes.isStrong ||= begun.headers.has("X-Fencing-Token");
     if (begun instanceof Response) {
-      const entry = await entryOf(await readRawEntry(begun), key, bytes());
-      this.#contexts.read(key, entry.context, entry.kind === "absent");
+      const raw = await readRawEntry(begun);
+      const entry = await entryOf(raw, key, bytes());
+      this.#contexts.read(key, entry.context, raw);
       if (entry.kind === "siblings") throw new SiblingsError(key, entry.siblings, entry.context);
       return undefined;
     }

@@ -10,7 +10,8 @@ export function preconditionFailed(current: KeyState, message = WRITE_REFUSED): 
   const expiresAtMs = expiryOfLive(current);
   const data = {
     etag,
-    context,
+    // Clients tell by its absence that the key has no version.
+    context: etag === "" ? "" : context,
     ...(fencingToken !== undefined && { fencingToken }),
     ...(expiresAtMs !== 0 && { expiresAt: rfc3339(expiresAtMs) }),
   };

@@ -25,7 +25,6 @@ export function versionOf(state: Pick<KeyState, "siblings" | "context" | "etag">
     const { isDeleted, expiresAtMs } = state.siblings[0]!;
     return isDeleted && expiresAtMs !== 0 ? `~${state.context}` : liveVersion(state.context);
   }
-  // A strong key without any version has a context in a read, but none at its leader.
   return state.etag === "" ? "-" : `-${state.context}`;
 }
 

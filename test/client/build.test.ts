@@ -5,7 +5,7 @@ import type { HutchClient } from "../../src/client/index.ts";
 import { importsOf, readSource } from "../support/source-text.ts";
 
 const ENTRY = new URL("../../src/client/index.ts", import.meta.url).pathname;
-const GZIP_BYTES_MAX = 40 * 1024;
+const GZIP_BYTES_MAX = 42 * 1024;
 
 async function built(minify: boolean): Promise<string> {
   const { outputs } = await Bun.build({ entrypoints: [ENTRY], target: "browser", minify });

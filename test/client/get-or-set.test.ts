@@ -201,6 +201,22 @@ test("at ONE, a value is stored at once without a quorum, and an earlier write s
   expect(cluster.nowMs - startMs).toBeLessThan(500);
 });
 
+test("at ONE without a quorum, two fills of a new key leave no siblings", () => {
+  const cluster = new SimCluster(1, { nodes: 3 }).form();
+  const buckets = [clientBeside(cluster, 0), clientBeside(cluster, 0, 0)].map((client) =>
+    client.bucket<number>("b", { consistency: "ONE" }),
+  );
+  for (const index of [1, 2]) cluster.crash(index);
+  cluster.world.run(10_000);
+  const send = spyOn(cluster, "send");
+  cluster.world.runUntil(Promise.all(buckets.map((bucket, at) => bucket.getOrSet("k", () => at))));
+  const fills = send.mock.calls.filter(
+    ([, , init]) => init!.method === "PUT" && !new Headers(init!.headers).has("If-None-Match"),
+  );
+  expect(fills).toHaveLength(2);
+  expect(cluster.world.runUntil(buckets[0]!.siblingCount("k"))).toBe(1);
+});
+
 test.each([{}, { strong: true }])(
   "at a quorum, a write of %j keeps its condition during an outage",
   (properties) => {

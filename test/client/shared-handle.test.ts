@@ -23,6 +23,12 @@ const READS: Readonly<Record<string, Call>> = {
   download: async (bucket, key) => new Response((await bucket.download(key))!.stream).text(),
 };
 
+const MISSES: Readonly<Record<string, Call>> = {
+  ...READS,
+  download: (bucket, key) => bucket.download(key),
+  touch: (bucket, key) => bucket.get(key, { touch: "1h" }),
+};
+
 /** Each write, with the value that it leaves. */
 const WRITES: readonly (readonly [name: string, write: Call, value: string | undefined])[] = [
   ["put", (bucket, key) => bucket.put(key, "b"), "b"],
@@ -60,6 +66,38 @@ describe.each(["ordinary", "strong", "cache"])("in the bucket %s", (name) => {
     await Promise.all([READS[read]!(bucket, key), READS[read]!(bucket, key)]);
     const calls = [bucket.put(key, "a"), bucket.put(key, "b")];
     expect(await outcomeOf(key, calls)).toEqual(conflict("a", "b"));
+  });
+
+  test.each(Object.keys(MISSES))("two servers that miss by %s keep the first put", async (read) => {
+    const [servers, key] = [[handle(), handle()], `k${keyCount++}`];
+    for (const server of servers) await MISSES[read]!(server, key);
+    const first = await servers[0]!.put(key, "a");
+    const calls = [Promise.resolve(first), servers[1]!.put(key, "b")];
+    expect(await outcomeOf(key, calls)).toEqual(conflict("a", "b"));
+  });
+
+  test("every read of a new key has the same context", async () => {
+    const key = `k${keyCount++}`;
+    const contextOf = async (init: RequestInit) =>
+      (await node.send(`${NODE_URL}/v1/kv/${name}/${key}`, init)).headers.get("X-Causal-Context");
+    const stale = { headers: { "X-Max-Staleness": "1s" } };
+    const { context } = await handle().getEntry(key);
+    expect(context).not.toBe("");
+    // A response that is requested this often comes from the node's cache.
+    for (const init of [{ method: "HEAD" }, ...Array(5).fill({}), ...Array(5).fill(stale)])
+      expect(await contextOf(init)).toBe(context);
+    expect(await handle().getEntry(key, { maxStalenessMs: 1000 })).toMatchObject({ context });
+    expect(await handle().batch([{ op: "get", key }])).toMatchObject([{ context }]);
+  });
+
+  test("an update of a new key replaces a tombstone that has come since its read", async () => {
+    const key = `k${keyCount++}`;
+    const updating = handle().update(key, async () => {
+      await handle().put(key, "brief");
+      await handle().delete(key);
+      return "a";
+    });
+    expect(await outcomeOf(key, [updating])).toEqual([["done"], ["a"]]);
   });
 
   describe.each(WRITES)("%s", (_, write, value) => {
@@ -173,4 +211,13 @@ test("the write-back of a read does not hide it from the count", async () => {
   await bucket.get("resolved");
   const [, second] = await Promise.all([bucket.put("resolved", "a"), bucket.put("resolved", "b")]);
   expect(second.siblingCount).toBe(2);
+});
+
+test("under last write wins, the second put after a miss wins, and is told of the first", async () => {
+  await clientOf().ensure({ lww: { conflicts: "lww" } });
+  const [url, bucket] = [`${NODE_URL}/v1/kv/lww/k`, clientOf().bucket<number>("lww")];
+  const headers = { "X-Causal-Context": (await bucket.getEntry("k")).context };
+  await bucket.put("k", 1);
+  const second = await node.send(url, { method: "PUT", headers, body: "2" });
+  expect([second.headers.get("X-Conflict-Dropped"), await bucket.get("k")]).toEqual(["1", 2]);
 });

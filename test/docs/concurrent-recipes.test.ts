@@ -417,7 +417,7 @@ test("recipes.md: the index gives an address to one user", () =>
   }));
 
 test("tour.md: two writes with the context of a read", () =>
-  inEachState("cart", "old", async ({ key, state }) => {
+  inEachState("cart", "old", async ({ key }) => {
     expect(pageText("docs/tour.md")).toContain("$ C=$(hutch get cart/7 --context-only)");
     const results = await race(async ({ url, who }) => {
       const run = (...words) => hutch(words, { environment: { HUTCH_URL: url } });
@@ -426,7 +426,6 @@ test("tour.md: two writes with the context of a read", () =>
       return [read, await run("put", `cart/${key}`, `"${who}"`, "--context", ...context)];
     });
     const written = CALLERS.filter((_, index) => results[index][1].exitCode === 0);
-    // A new key has no context, so the command lacks its argument and fails.
-    expect(written).toEqual(state === "new" ? [] : CALLERS);
+    expect(written).toEqual(CALLERS);
     expect((await stored("cart", key)).values.sort()).toEqual(written);
   }));

@@ -545,10 +545,10 @@ describe("keys and values", () => {
     expect(get.headers.get("content-type")).toBe("image/x-odd;a=b");
   });
 
-  test("a missing key has no context, a deleted one has the tombstone's", async () => {
+  test("a missing key has a context without a tombstone, a deleted one has the tombstone's", async () => {
     const f = await fixture();
     const never = await f.send("GET /v1/kv/demo/a");
-    expect(never.headers.get("x-causal-context")).toBeNull();
+    expect(never.headers.get("x-causal-context")).not.toBeNull();
     expect(never.headers.get("x-tombstone")).toBeNull();
     await f.send("PUT /v1/kv/demo/a", "x");
     await f.send("DELETE /v1/kv/demo/a");

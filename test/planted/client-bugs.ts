@@ -1,5 +1,6 @@
 /** Mistakes that the model tests and the scenes of the client find. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const bug = (
   name: string,
@@ -127,6 +128,24 @@ export const CLIENT: readonly PlantedBug[] = [
     "cluster/keys/strong/leader.ts",
     "end, () => ({ edition,",
     "end, (counter) => ({ edition: counter,",
+  ),
+  bugOfTest(
+    "miss-without-context",
+    "A read of a new key has no context, so the second of two puts after it replaces the first.",
+    ["client/shared-handle.test.ts", "two servers that miss by get keep the first put"],
+    ["cluster/local/replica/key-state", "tokens.encode(fingerprint, EMPTY_CONTEXT, 0)", '""'],
+  ),
+  bugOfTest(
+    "fill-with-empty-context",
+    "Without a quorum, `getOrSet` stores with the context of its miss, and makes siblings.",
+    ["client/get-or-set.test.ts", "two fills of a new key leave no siblings"],
+    ["client/operations/get-or-set", "hasVersion(raw) ?", "true ?"],
+  ),
+  bugOfTest(
+    "miss-overrides-condition",
+    "The context of a miss keeps a tombstone beside a write whose condition holds.",
+    ["client/shared-handle.test.ts", "an update of a new key replaces a tombstone"],
+    ["cluster/local/replica/write-decision", "yieldsToCondition(given, request)", "false"],
   ),
   raceBug(
     "collection-is-a-writer",

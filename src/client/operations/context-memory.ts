@@ -2,7 +2,7 @@
  * The causal contexts of one handle's reads, so that a write replaces exactly the versions that
  * were read.
  *
- *   get k            -> the context of the read is kept
+ *   get k            -> the context of the read is kept, also if the key is absent
  *   put k            -> is sent with it, and the response's context replaces it, so a chain of writes stays one
  *   put k, not read  -> is sent without a context, and none is kept
  *   delete k         -> is sent without a context, except in a strong bucket
@@ -19,6 +19,7 @@
  */
 
 import { RECENT_COUNT_MAX, RecentMap } from "../values/recent-map.ts";
+import { type RawEntry, hasVersion } from "../wire/readings.ts";
 
 export const CONTEXTS_MAX: 1024 = RECENT_COUNT_MAX;
 
@@ -30,6 +31,8 @@ export interface Chain {
   isShared: boolean;
   /** The read has found no value. */
   readonly wasAbsent: boolean;
+  /** The context of that read, if it has not found a tombstone either. */
+  readonly emptyContext?: string | undefined;
 }
 
 const UNREAD: Chain = { readCount: 0, isShared: false, wasAbsent: false };
@@ -55,9 +58,17 @@ export class ContextMemory {
   }
 
   /** Keeps the context of a read whose result the application gets, and begins its chain. */
-  read(key: string, context: string, wasAbsent: boolean = false): void {
+  read(key: string, context: string, raw?: RawEntry): void {
     const readCount = this.chainOf(key).readCount + 1;
-    this.set(key, context, { readCount, isShared: readCount > 1, wasAbsent });
+    const wasAbsent = raw?.kind === "absent";
+    const emptyContext = raw && !hasVersion(raw) ? context : undefined;
+    this.set(key, context, { readCount, isShared: readCount > 1, wasAbsent, emptyContext });
+  }
+
+  /** Like `get`, but "" for a context that covers no version. */
+  covering(key: string): string {
+    const context = this.get(key);
+    return context === this.chainOf(key).emptyContext ? "" : context;
   }
 
   /** Returns the chain of a write that is being called. A write that reads by itself competes with the open reads. */

@@ -28,7 +28,7 @@ import { encodeContent } from "../values/content-encoding.ts";
 import { RequestError, isRefused } from "../values/errors.ts";
 import { RECENT_COUNT_MAX } from "../values/recent-map.ts";
 import type { Entry, GetOrSetOptions, WriteOptions, Written } from "../values/types.ts";
-import { type RawEntry, factsOf } from "../wire/readings.ts";
+import { type RawEntry, factsOf, hasVersion } from "../wire/readings.ts";
 import type { Calls, Computed, Round, Unwritten } from "./calls.ts";
 import type { KeyWrites } from "./key-writes.ts";
 
@@ -253,7 +253,7 @@ export class GetOrSet<Value, Input> {
       if (!this.#isUnwritten) return false;
       const send = (more: WriteOptions): Promise<Written> =>
         writes.send(key, { ...write, ...more }, body, turn);
-      const { etag, context } = factsOf(miss.headers);
+      const [{ etag }, context] = [factsOf(miss.headers), replacedBy(miss)];
       // A value that cannot be decoded is replaced.
       const condition =
         miss.kind === "value"
@@ -267,9 +267,9 @@ export class GetOrSet<Value, Input> {
         const lacksQuorum = thrown instanceof RequestError && thrown.code === "unavailable";
         if (!conditional.hasFallback || !lacksQuorum) throw thrown;
         const current = await this.#target.read({ ...write, maxStalenessMs: 0 });
-        const facts = factsOf(current.headers);
-        if (current.kind !== "absent" && (etag === "" || facts.etag !== etag)) return false;
-        await send({ context: facts.context });
+        const isSame = etag !== "" && factsOf(current.headers).etag === etag;
+        if (current.kind !== "absent" && !isSame) return false;
+        await send({ context: replacedBy(current) });
         return true;
       }
       // With `blindPut: "sibling"`, only a context replaces the tombstone that was read.
@@ -287,6 +287,11 @@ export class GetOrSet<Value, Input> {
       `getOrSet in bucket "${this.#target.bucket}" went on without the store: ${reason}`,
     );
   }
+}
+
+/** The context of a read that has found a version. Any other would keep a concurrent fill as a sibling. */
+function replacedBy(raw: RawEntry): string {
+  return hasVersion(raw) ? factsOf(raw.headers).context : "";
 }
 
 /** Whether the level of a read has let a minority of the replicas respond. That level may be the bucket's default. */

@@ -91,11 +91,13 @@ export class KeyWrites {
     chain?: Chain,
   ): Promise<Written> {
     const [calls, contexts] = [this.#calls, this.#contexts];
-    const [known, since] = [contexts.get(key), contexts.writeCount];
+    const isPlain = !options.ifMatch && !options.ifNoneMatch;
+    // A condition takes the place of a miss, so its write begins no chain of contexts.
+    const known = isPlain || this.isStrong ? contexts.get(key) : contexts.covering(key);
+    const since = contexts.writeCount;
     // With a stale context, a delete would succeed and leave the newer value. Only a strong bucket refuses it.
     const remembered = value !== undefined || this.isStrong ? known : "";
     const body = await value;
-    const isPlain = !options.ifMatch && !options.ifNoneMatch;
     const isOwn = options.context === undefined && chain !== undefined;
     let context = options.context ?? remembered;
     const request = this.#requestOf(key, options, idempotencyKey, context, body);

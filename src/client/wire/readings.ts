@@ -99,6 +99,11 @@ export function factsOf(headers: Headers): Omit<ValueEntry<unknown>, "kind" | "k
   };
 }
 
+/** Whether a read has found a value or a tombstone. The context of any other covers nothing. */
+export function hasVersion({ kind, headers }: RawEntry): boolean {
+  return kind !== "absent" || headers.has("X-Tombstone");
+}
+
 export function absentEntry(key: string, context: string): AbsentEntry {
   return { kind: "absent", key, value: undefined, context };
 }

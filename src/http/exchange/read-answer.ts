@@ -1,7 +1,7 @@
 /**
  * The response to a read, and to a write that asks for the representation.
  *
- *   nothing, or tombstones only     404, with the context of the tombstone
+ *   nothing, or tombstones only     404, with a context that covers the tombstones, or no version
  *   one value                       200, raw; 206 the part of it that `Range` names
  *   several siblings                300, JSON envelope or multipart
  *   Accept: vnd.hutch.siblings      200, envelope, whatever there is

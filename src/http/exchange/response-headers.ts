@@ -16,7 +16,8 @@ export const RESPONSE_HEADERS = {
   "X-Send-Alone":
     "Marks a value that is too large for such a batch. The node then tells the client to read it alone.",
   ETag: "The version of the key, for `If-Match`, `If-None-Match` and `If-Range`.",
-  "X-Causal-Context": "The versions that this response covers. Send it with the next write.",
+  "X-Causal-Context":
+    "The versions that this response covers, which are none for a new key. Send it with the next write.",
   "X-Fencing-Token":
     "In a strong bucket, a number that grows with each write of the key. Writes, `STRONG` reads and " +
     "HTTP 412 carry it. It is 0 for a key without a version. A resource that a lease protects should refuse " +

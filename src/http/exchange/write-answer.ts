@@ -46,7 +46,8 @@ export function writeHeaders(
   };
   noteTokensOff(exchange, headers);
   // A cache keeps no tombstones.
-  if (result.context === "") for (const name of ["ETag", "X-Causal-Context"]) delete headers[name];
+  if (result.context === "" || state.etag === "")
+    for (const name of ["ETag", "X-Causal-Context"]) delete headers[name];
   if (acks.n < properties.n) headers["X-Effective-N"] = String(acks.n);
   if (result.session !== "") headers["X-Session"] = result.session;
   if (dependsOnStored(request)) headers["X-Condition"] = kindOf(properties).conditions;

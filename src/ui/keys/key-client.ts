@@ -101,7 +101,7 @@ async function readingOf(answer: Response, pathOf: PathOf): Promise<KeyReading> 
   if (!answer.ok) {
     const problem = await problemOf(answer);
     if (problem.code !== "key-not-found") throw problem;
-    // The response for a deleted key has its context, so that a write can follow.
+    // The response for an absent key has a context, so that a write can follow.
     const isDeleted = header("X-Tombstone") === "true";
     return { kind: "absent", context: problem.context, isDeleted };
   }

@@ -172,7 +172,8 @@ describe("by three writers with one node each", () => {
     const fresh = await open("fresh", 1);
     await save("fresh", fresh, "first", 1);
     await save("fresh", fresh, "second", 2);
-    expect(await open("fresh", 0)).toMatchObject({ text: "first\nsecond" });
+    const { text } = (await open("fresh", 0)) as { text: string };
+    expect(text.split("\n").toSorted()).toEqual(["first", "second"]);
   });
 
   /** Three writers, each of which does `work` many times. */

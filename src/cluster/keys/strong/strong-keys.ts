@@ -18,7 +18,6 @@ import type { ReadRequest, ReadResult } from "../../../quorum/operation.ts";
 import { levelConsistency, quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { KeyAnswer } from "../../local/replica/key-state.ts";
 import type { PeerReply, StrongMessage } from "../../peers/peer-messages.ts";
 import { refusalOf } from "../../peers/topics.ts";
 import { explainKey } from "../request/explain.ts";
@@ -124,8 +123,7 @@ export class StrongKeys implements KeyProtocol {
         this.#reading.add(new LinearizableRead(this, place, request, waiter)),
       );
     }
-    const reading = this.weaker.read(place, key, request);
-    return reading instanceof Promise ? reading.then(withContext) : withContext(reading);
+    return this.weaker.read(place, key, request);
   }
 
   isKnownAbsent(place: KeyPlace): boolean {
@@ -143,7 +141,7 @@ export class StrongKeys implements KeyProtocol {
       const record = single && encodedSingle(single);
       answer.session = this.sessions.afterRead(session, place, record);
     }
-    return withContext(answer);
+    return answer;
   }
 
   /** The replicas of the key, and the leader that they name. */
@@ -284,10 +282,4 @@ class EncodedReply<Value> implements Waiter<Value> {
   reject(thrown: unknown): void {
     this.#waiter.reject(refusalOf(thrown));
   }
-}
-
-/** An absent key gets a context too, so that the write after this read is a compare-and-swap. */
-function withContext(result: ReadResult): ReadResult {
-  if (result.siblings.length === 0 && result instanceof KeyAnswer) result.useEmptyContext();
-  return result;
 }

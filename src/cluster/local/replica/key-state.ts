@@ -117,16 +117,12 @@ export class KeyAnswer implements ReadResult {
     return this.madeContext;
   }
 
-  /** Gives a key without any version a context, which covers nothing. */
-  useEmptyContext(): void {
-    this.madeContext = this.tokens.encode(this.fingerprint, EMPTY_CONTEXT, 0);
-  }
-
   private makeContext(): string {
     const { tokens, fingerprint, single, record } = this;
     if (single !== undefined)
       return tokens.encodeSingle(fingerprint, single.actor, single.counter, single.payload.hlc);
-    if (record === undefined) return "";
+    // A write with a context that covers nothing spares the values that were stored since.
+    if (record === undefined) return tokens.encode(fingerprint, EMPTY_CONTEXT, 0);
     return tokens.encode(fingerprint, contextOf(record), maxHlc(record));
   }
 

@@ -6,7 +6,7 @@
  * The context is:
  *   lww bucket, command    all versions on the coordinator; the client's own context only moves the clock
  *   a client context       exactly that, even if the coordinator lacks those versions: the signature proves that a node
- *                          of this cluster issued it
+ *                          of this cluster issued it. One that covers nothing counts as none beside a condition
  *   a delete without one   all versions on the coordinator
  *   a put without one      all versions on the coordinator, or none if the bucket says `blindPut: "sibling"`
  *
@@ -161,13 +161,19 @@ function memoPayload(memo: Memo, hlc: number): Payload {
 function supersededBy(
   before: Record,
   request: WriteRequest,
-  { properties, context }: WriteSetting,
+  { properties, context: given }: WriteSetting,
 ): CausalContext {
   if (properties.conflicts === "lww" || request.condition.kind === "command")
     return contextOf(before);
+  const context = given && yieldsToCondition(given, request) ? undefined : given;
   if (context !== undefined) return context;
   if (request.kind === "delete" || properties.blindPut === "supersede") return contextOf(before);
   return EMPTY_CONTEXT;
+}
+
+/** The context of a miss names no version, so beside a condition that holds, it would only make a sibling. */
+function yieldsToCondition({ entries, dots }: CausalContext, { condition }: WriteRequest): boolean {
+  return condition.kind !== "none" && entries.length === 0 && dots.length === 0;
 }
 
 type ExpirySetting = Pick<WriteSetting, "properties" | "nowMs"> &

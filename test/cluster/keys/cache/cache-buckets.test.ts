@@ -62,7 +62,7 @@ describe("cache buckets", () => {
     expect(put(0, "lock", "late", mine).status).toBe(412);
     const deleted = send(0, "lock", { method: "DELETE" });
     const after = send(2, "lock");
-    expect([deleted.status, after.status, after.headers.get("x-causal-context")]).toEqual([
+    expect([deleted.status, after.status, after.headers.get("x-tombstone")]).toEqual([
       204,
       404,
       null,

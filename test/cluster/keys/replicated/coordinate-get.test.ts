@@ -152,7 +152,7 @@ test("serving owners prove an absence", () => {
   const [, b] = start(3);
   const result = b.get("k");
   expect(valuesOf(result)).toEqual([]);
-  expect(result.context).toBe("");
+  expect(result.etag).toBe("");
 });
 
 test("absences of syncing owners prove nothing: 503 absence-unproven", () => {

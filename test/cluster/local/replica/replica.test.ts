@@ -37,12 +37,12 @@ test("a value comes back with its type, encoding, metadata and no expiry", async
   expect(siblings[0]!.dot).toMatch(/^[0-9a-f]{24}\.\d+$/);
 });
 
-test("a key never seen has no siblings, no context and no ETag", async () => {
+test("a key never seen has a context, but no siblings and no ETag", async () => {
   const node = await OneNode.start();
   expect(await node.get("k")).toMatchObject({
     siblings: [],
     isTombstone: false,
-    context: "",
+    context: expect.stringMatching(/./),
     etag: "",
   });
 });
@@ -101,8 +101,6 @@ test("the token of a write covers what the request's token covered and the write
 
 test("the token of a PUT without a context covers what the coordinator held", async () => {
   const node = await OneNode.start();
-  const { context } = await node.get("k");
-  expect(context).toBe("");
   const first = await node.put("k", "1");
   expect(first.context).toBe((await node.get("k")).context);
 });
@@ -239,7 +237,8 @@ test.each<
     expect(error).toBeUndefined();
     expect(await node.values("k")).toEqual(["new"]);
   } else {
-    expect(error).toMatchObject({ code: "precondition-failed", data: { etag, context } });
+    const data = { etag, context: state === "absent" ? "" : context };
+    expect(error).toMatchObject({ code: "precondition-failed", data });
     expect((await node.get("k")).etag).toBe(etag);
   }
 });

@@ -1,3 +1,4 @@
+import { type RawEntry } from "../wire/readings.js";
 export declare const CONTEXTS_MAX: 1024;
 /** The writes of a key that follow one read. */
 export interface Chain {
@@ -7,6 +8,8 @@ export interface Chain {
 	isShared: boolean;
 	/** The read has found no value. */
 	readonly wasAbsent: boolean;
+	/** The context of that read, if it has not found a tombstone either. */
+	readonly emptyContext?: string | undefined;
 }
 export declare class ContextMemory {
 	#private;
@@ -16,7 +19,9 @@ export declare class ContextMemory {
 	chainOf(key: string): Chain;
 	set(key: string, context: string, chain?: Chain): void;
 	/** Keeps the context of a read whose result the application gets, and begins its chain. */
-	read(key: string, context: string, wasAbsent?: boolean): void;
+	read(key: string, context: string, raw?: RawEntry): void;
+	/** Like `get`, but "" for a context that covers no version. */
+	covering(key: string): string;
 	/** Returns the chain of a write that is being called. A write that reads by itself competes with the open reads. */
 	join(key: string, hasOwnRead?: boolean): Chain;
 	/** Whether a write with this remembered context takes that of an earlier write of its chain instead. */

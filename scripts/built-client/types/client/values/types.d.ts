@@ -128,7 +128,7 @@ export interface AbsentEntry {
 	readonly kind: "absent";
 	readonly key: string;
 	readonly value: undefined;
-	/** The context of the tombstone, so that a write can follow it; "" if the key never existed. */
+	/** It covers the tombstone, or no version if the key has none. A write with it spares concurrent writes. */
 	readonly context: string;
 }
 export interface SiblingsEntry<Value> {

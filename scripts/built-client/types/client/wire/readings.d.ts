@@ -37,6 +37,8 @@ export declare function valueBytesOf({ bytes, headers }: RawEntry & {
 }): Uint8Array;
 /** The metadata of one value. */
 export declare function factsOf(headers: Headers): Omit<ValueEntry<unknown>, "kind" | "key" | "value">;
+/** Whether a read has found a value or a tombstone. The context of any other covers nothing. */
+export declare function hasVersion({ kind, headers }: RawEntry): boolean;
 export declare function absentEntry(key: string, context: string): AbsentEntry;
 export declare function siblingsOf<
 	Value,
