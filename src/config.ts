@@ -26,7 +26,6 @@ import {
   toggle,
 } from "./config/setting-kinds.ts";
 import { parseDurationMs, parseSizeBytes } from "./base/text/spellings.ts";
-import { RETIRED_KEYS, type RetiredKey, isRetired } from "./config/retired-settings.ts";
 
 /** The headings under which help and `config print` show the settings. */
 export type SettingGroup =
@@ -383,23 +382,19 @@ export const PRESETS: Readonly<Record<Config["preset"], Partial<Config>>> = {
 };
 
 /** `memtableAgeMs` is `memtable-age`. */
-export function settingName(key: AcceptedKey): string {
-  const setting: AnySetting | undefined = isRetired(key) ? undefined : SETTINGS[key];
+export function settingName(key: SettingKey): string {
+  const setting: AnySetting = SETTINGS[key];
   return (
-    setting?.name ??
-    key.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+    setting.name ?? key.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
   );
 }
 
 /** `memtableAgeMs` is `HUTCH_MEMTABLE_AGE`. */
-export function variableName(key: AcceptedKey): string {
+export function variableName(key: SettingKey): string {
   return `HUTCH_${settingName(key).replaceAll("-", "_").toUpperCase()}`;
 }
 
 export const SETTING_KEYS = Object.keys(SETTINGS) as readonly SettingKey[];
-
-export type AcceptedKey = SettingKey | RetiredKey;
-export const ACCEPTED_KEYS: readonly AcceptedKey[] = [...SETTING_KEYS, ...RETIRED_KEYS];
 
 /** The text of one value, as a flag or the file would take it. */
 export function showValue<Key extends SettingKey>(key: Key, value: Config[Key]): string {

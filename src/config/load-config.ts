@@ -13,19 +13,12 @@
 import { HutchError } from "../base/errors.ts";
 import { atHome, isPathPlaceholder } from "../base/machine/home.ts";
 import { withoutSecrets } from "../base/text/secrets.ts";
-import type { AcceptedKey, AnySetting, Config, SettingKey } from "../config.ts";
-import {
-  ACCEPTED_KEYS,
-  SETTING_KEYS,
-  settingName,
-  SETTINGS,
-  PRESETS,
-  variableName,
-} from "../config.ts";
+import type { AnySetting, Config, SettingKey } from "../config.ts";
+import { SETTING_KEYS, settingName, SETTINGS, PRESETS, variableName } from "../config.ts";
 import { Complaint } from "./setting-kinds.ts";
 import { isApplicationVariable, isLinkVariable } from "./foreign-variables.ts";
 import { breachesOf } from "./relations.ts";
-import { RETIRED_SETTINGS, type RetiredKey, isRetired } from "./retired-settings.ts";
+import { removalOf } from "./removed-settings.ts";
 import { parseVariable } from "../base/text/spellings.ts";
 import { nearest } from "../base/text/nearest.ts";
 
@@ -35,14 +28,12 @@ export interface ConfigFile {
   readonly content: Readonly<Record<string, unknown>>;
   /** True where others than the owner may read it. */
   readonly isReadableByOthers: boolean;
-  /** Warnings that arose when the file was read. */
-  readonly warnings?: readonly string[];
 }
 
 /** All sources of the configuration. */
 export interface ConfigSources {
   /** By property name, as the command line gave them. */
-  readonly flags: Partial<Readonly<Record<AcceptedKey, unknown>>>;
+  readonly flags: Partial<Readonly<Record<SettingKey, unknown>>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly file?: ConfigFile | undefined;
   /** The home folder of the user who runs the process: what `~` stands for in paths. */
@@ -82,7 +73,7 @@ const MEANT_NAMES: ReadonlyMap<string, string> = new Map([
 const SECRET_NAMES: readonly string[] = ["auth-token", "cluster-key"];
 
 interface GivenSetting {
-  readonly key: AcceptedKey;
+  readonly key: SettingKey;
   readonly raw: unknown;
   readonly origin: string;
 }
@@ -93,19 +84,19 @@ interface Findings {
   readonly warnings: string[];
 }
 
-const keyByName = new Map(ACCEPTED_KEYS.map((key) => [settingName(key), key]));
+const keyByName = new Map(SETTING_KEYS.map((key) => [settingName(key), key]));
 const SETTING_NAMES = SETTING_KEYS.map(settingName);
-const keyByVariable = new Map(ACCEPTED_KEYS.map((key) => [variableName(key), key]));
+const keyByVariable = new Map(SETTING_KEYS.map((key) => [variableName(key), key]));
 
 /**
  * @throws HutchError `bad-config`; its message has one line per error, its data has them as `errors`.
  */
 export function loadConfig(sources: ConfigSources): LoadedConfig {
-  const findings: Findings = { errors: [], warnings: [...(sources.file?.warnings ?? [])] };
+  const findings: Findings = { errors: [], warnings: [] };
   const settings = [
     ...(sources.file === undefined ? [] : fileSettings(sources.file, findings)),
     ...variableSettings(sources.environment, findings),
-    ...flagSettings(sources.flags),
+    ...flagSettings(sources.flags, findings),
   ];
   const { config, origins } = resolve(settings, sources.home, findings);
   if (findings.errors.length > 0) throw badConfig(findings.errors);
@@ -122,10 +113,6 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
       `${origins.n}: n does not set the replication factor; use \`hutch buckets set BUCKET --n NUMBER\``,
     );
   return { config, origins, warnings: findings.warnings };
-}
-
-export function retiredWarning(origin: string, key: RetiredKey): string {
-  return `${origin}: ${settingName(key)} has no effect; ${RETIRED_SETTINGS[key]}`;
 }
 
 function isIpAddress(text: string): boolean {
@@ -151,8 +138,10 @@ function fileSettings(file: ConfigFile, findings: Findings): GivenSetting[] {
     if (key !== undefined && raw === null) continue;
     if (key !== undefined) settings.push({ key, raw, origin: `file ${file.path}` });
     else if (MEANT_NAMES.has(name)) meantName(file, name, findings);
-    else
-      findings.errors.push(`${file.path}: ${name}: unknown key${suggestion(name, SETTING_NAMES)}`);
+    else {
+      const mistake = removalOf(name) ?? `unknown key${suggestion(name, SETTING_NAMES)}`;
+      findings.errors.push(`${file.path}: ${name}: ${mistake}`);
+    }
   }
   return settings;
 }
@@ -190,9 +179,13 @@ function variableSettings(
 }
 
 function reportVariable(name: string, findings: Findings): void {
-  const wanted = MEANT_NAMES.get(name.slice("HUTCH_".length).replaceAll("_", "-").toLowerCase());
-  if (wanted !== undefined) {
-    findings.errors.push(`${name}: unknown variable; use ${wanted}, which names a file`);
+  const setting = name.slice("HUTCH_".length).replaceAll("_", "-").toLowerCase();
+  const wanted = MEANT_NAMES.get(setting);
+  const mistake = wanted
+    ? `unknown variable; use ${wanted}, which names a file`
+    : removalOf(setting);
+  if (mistake !== undefined) {
+    findings.errors.push(`${name}: ${mistake}`);
     return;
   }
   const meant = nearest(name.slice("HUTCH_".length), SETTING_NAMES);
@@ -204,8 +197,9 @@ function reportVariable(name: string, findings: Findings): void {
     );
 }
 
-function flagSettings(flags: ConfigSources["flags"]): GivenSetting[] {
-  return ACCEPTED_KEYS.filter((key) => flags[key] !== undefined).map((key) => ({
+function flagSettings(flags: ConfigSources["flags"], findings: Findings): GivenSetting[] {
+  findings.errors.push(...Object.keys(flags).flatMap((key) => removalOf(key) ?? []));
+  return SETTING_KEYS.filter((key) => flags[key] !== undefined).map((key) => ({
     key,
     raw: flags[key],
     origin: `--${settingName(key)}`,
@@ -224,10 +218,6 @@ function suggestion(name: string, candidates: Iterable<string>): string {
 function resolve(settings: readonly GivenSetting[], home: string | undefined, findings: Findings) {
   const given = new Map<SettingKey, { readonly value: unknown; readonly origin: string }>();
   for (const { key, raw, origin } of settings) {
-    if (isRetired(key)) {
-      findings.warnings.push(retiredWarning(origin, key));
-      continue;
-    }
     const { kind }: AnySetting = SETTINGS[key];
     const isPath = isPathPlaceholder(kind.placeholder) && typeof raw === "string";
     const value = kind.read(isPath && home !== undefined ? atHome(raw, home) : raw);

@@ -2,7 +2,7 @@
  * The configuration of simulated nodes. Sizes are small, so that flushes, compactions and other slow events happen
  * within seconds.
  */
-import { type Config, SEEDS_MAX, type AcceptedKey } from "../config.ts";
+import { type Config, SEEDS_MAX, type SettingKey } from "../config.ts";
 import { loadConfig } from "../config/load-config.ts";
 import type { NodePorts } from "../node/node-ports.ts";
 import type { PeerPorts } from "../ports/transport.ts";
@@ -11,7 +11,7 @@ import type { SimNode, SimWorld } from "../simulated-world/world.ts";
 import type { Tap } from "./wiretap.ts";
 import type { ColdDisk } from "../simulated-world/page-cache.ts";
 
-export type Flags = Partial<Record<AcceptedKey, string>>;
+export type Flags = Partial<Record<SettingKey, string>>;
 
 export interface SimClusterOptions {
   /** The number of founding nodes. `SimCluster.add` adds more. */

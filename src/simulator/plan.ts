@@ -15,7 +15,8 @@
  */
 import { z } from "zod";
 import { HutchError } from "../base/errors.ts";
-import { ACCEPTED_KEYS } from "../config.ts";
+import { SETTING_KEYS } from "../config.ts";
+import { removalOf } from "../config/removed-settings.ts";
 import { isTrigger } from "./triggers.ts";
 
 export const PLAN_FORMAT = 1;
@@ -388,7 +389,7 @@ export const planSchema = z.strictObject({
   /** Nodes that are killed, or whose disk is lost, at the same time. */
   downAtOnceMax: count,
   /** In the form of flags. */
-  knobs: z.partialRecord(z.enum(ACCEPTED_KEYS), z.string()),
+  knobs: z.partialRecord(z.enum(SETTING_KEYS), z.string()),
   /** Small pages and queues (`node-parameters.ts`). */
   parameters: z.partialRecord(z.enum(BOUND_NAMES), count.min(1)).optional(),
   features: z.array(featureSchema).optional(),
@@ -431,7 +432,9 @@ export function readPlan(text: string): Plan {
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   const place = issue?.path.join(".") ?? "";
-  throw new HutchError("usage", `Cannot read the plan: ${place}: ${issue?.message ?? ""}`);
+  const knobs = place.startsWith("knobs") ? Object.keys(Object(Object(json).knobs)) : [];
+  const mistake = knobs.flatMap((key) => removalOf(key) ?? []).join("\n") || issue?.message;
+  throw new HutchError("usage", `Cannot read the plan: ${place}: ${mistake ?? ""}`);
 }
 
 /** One line for each step, fault and change: plans are kept in the repository and read by people. */

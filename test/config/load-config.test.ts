@@ -5,7 +5,6 @@ import type { Config, SettingKey } from "../../src/config.ts";
 import { SETTINGS, SETTING_KEYS, settingName, showValue, variableName } from "../../src/config.ts";
 import type { ConfigSources } from "../../src/config/load-config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
-import { RETIRED_KEYS } from "../../src/config/retired-settings.ts";
 import { openPorts } from "../../src/config/relations.ts";
 
 function load(sources: Partial<ConfigSources> = {}) {
@@ -183,18 +182,22 @@ describe("loadConfig()", () => {
     expect(load({ flags: { ...drill, gcDelayMs: "8001ms" } }).config.gcDelayMs).toBe(8001);
   });
 
-  test.each([...RETIRED_KEYS])("the retired setting %s is ignored with a warning", (key) => {
-    const [name, variable] = [settingName(key), variableName(key)];
+  test.each([
+    ["r", "HUTCH_R", "r", "--consistency LEVEL"],
+    ["w", "HUTCH_W", "w", "--consistency LEVEL"],
+    ["rejoin", "HUTCH_REJOIN", "rejoin", "catches up"],
+    ["max-absence", "HUTCH_MAX_ABSENCE", "maxAbsenceMs", "catches up"],
+    ["table-version", "HUTCH_TABLE_VERSION", "tableVersion", "SSTables"],
+  ])("the removed setting %s is refused from every source", (name, variable, key, instead) => {
     const sources = {
       ...fileOf({ [name]: 1 }),
       environment: { [variable]: "1" },
       flags: { [key]: "1" },
     };
-    const { config, warnings } = load(sources);
-    expect(config).toEqual(load().config);
-    expect(warnings.map((warning) => warning.split("; ")[0])).toEqual(
-      ["file hutch.toml", variable, `--${name}`].map(
-        (origin) => `${origin}: ${name} has no effect`,
+    const advice = `the setting ${name} no longer exists, so delete it; .*${instead}`;
+    expect(errorsOf(sources)).toEqual(
+      [`hutch.toml: ${name}: `, `${variable}: `, ""].map((origin) =>
+        expect.stringMatching(`^${origin}${advice}`),
       ),
     );
   });
@@ -253,10 +256,8 @@ describe("loadConfig()", () => {
     expect(load({ flags: { host: "host7" } }).warnings).toEqual([]);
   });
 
-  test("n, r and w warn that buckets decide replication", () => {
-    expect(load({ flags: { n: "5", r: "1" }, environment: { HUTCH_W: "3" } }).warnings).toEqual([
-      expect.stringContaining("HUTCH_W: w has no effect"),
-      expect.stringContaining("--r: r has no effect"),
+  test("n warns that buckets decide replication", () => {
+    expect(load({ flags: { n: "5" } }).warnings).toEqual([
       expect.stringContaining("--n: n does not set the replication factor"),
     ]);
     expect(load({ flags: { n: "3" } }).warnings).toEqual([]);

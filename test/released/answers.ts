@@ -4,8 +4,7 @@
  */
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { settingName } from "../../src/config.ts";
-import { RETIRED_KEYS } from "../../src/config/retired-settings.ts";
+import { removalOf } from "../../src/config/removed-settings.ts";
 import { hutchInShell } from "../harness/program.ts";
 import type { ReleasedCluster } from "./cluster.ts";
 
@@ -174,11 +173,9 @@ const isArray = (shape: Shape): shape is readonly Shape[] => Array.isArray(shape
 const isObject = (shape: Shape): shape is { readonly [member: string]: Shape } =>
   typeof shape === "object" && !isArray(shape);
 
-const RETIRED_NAMES = RETIRED_KEYS.flatMap((key) => [key, settingName(key)]);
-
-/** A list of all settings, in either spelling, no longer shows the retired ones. */
-const isRetiredSetting = (name: string, list: object): boolean =>
-  RETIRED_NAMES.includes(name) && ("gc-delay" in list || "gcDelayMs" in list);
+/** A list of all settings, in either spelling, no longer shows the removed ones. */
+const isRemovedSetting = (name: string, list: object): boolean =>
+  removalOf(name) !== undefined && ("gc-delay" in list || "gcDelayMs" in list);
 
 /** Paths of what was there and is not, or is of another kind. More than there was is no loss. */
 export function lossesOf(now: Shape | undefined, was: Shape, path = ""): string[] {
@@ -188,7 +185,7 @@ export function lossesOf(now: Shape | undefined, was: Shape, path = ""): string[
     return was.length === 0 || now.length === 0 ? [] : lossesOf(now[0], was[0]!, `${path}[]`);
   if (isObject(now) && isObject(was))
     return Object.entries(was).flatMap(([name, shape]) =>
-      isRetiredSetting(name, was) ? [] : lossesOf(now[name], shape, `${path}.${name}`),
+      isRemovedSetting(name, was) ? [] : lossesOf(now[name], shape, `${path}.${name}`),
     );
   return [`${path} was ${JSON.stringify(was)}, is ${JSON.stringify(now)}`];
 }

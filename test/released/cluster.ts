@@ -2,8 +2,9 @@
  * Three nodes of some checkout, started in a folder as their people did: `hutch serve --config n1.toml`, with TLS, tokens and a key of the cluster.
  * Only addresses are those of this run.
  */
-import { chmodSync, cpSync, readdirSync, readFileSync } from "node:fs";
+import { chmodSync, cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { REMOVED_NAMES } from "../../src/config/removed-settings.ts";
 import { freePort } from "../harness/free-port.ts";
 import { hutch, NodeProcess, withDirectory } from "../harness/node-process.ts";
 import type { Send } from "./reads.ts";
@@ -35,6 +36,12 @@ export const jsonBody = (json: object): Asked => ({
 
 /** Of the configurations. Where they are free the nodes find each other at once; else by their seeds, which takes seconds. */
 export const PEER_PORTS: readonly number[] = [11_701, 11_702, 11_703];
+
+/** The step of the changelog for a file that `hutch config print` wrote before 0.12.0. */
+export function withoutRemovedSettings(toml: string): string {
+  const isKept = (line: string): boolean => !REMOVED_NAMES.includes(line.split(" = ")[0]!);
+  return toml.split("\n").filter(isKept).join("\n");
+}
 
 const RECOVERY_MS_MAX = 60_000;
 const POLL_MS = 200;
@@ -68,6 +75,8 @@ export class ReleasedCluster {
       // Git keeps no such modes, and a node takes no secret that others may read.
       for (const entry of readdirSync(directory, { withFileTypes: true }))
         if (entry.isFile()) chmodSync(join(directory, entry.name), 0o600);
+      for (const path of NODES.map((name) => join(directory, `${name}.toml`)))
+        writeFileSync(path, withoutRemovedSettings(readFileSync(path, "utf8")));
       const cluster = new ReleasedCluster(checkout, directory);
       try {
         await cluster.start(...NODES);

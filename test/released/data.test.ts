@@ -2,9 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { ACCEPTED_KEYS, settingName, variableName } from "../../src/config.ts";
+import { SETTING_KEYS, settingName, variableName } from "../../src/config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
-import { isRetired } from "../../src/config/retired-settings.ts";
+import { removalOf } from "../../src/config/removed-settings.ts";
 import { NODES } from "./cluster.ts";
 import { type BucketContents, contentsOf, lossesIn } from "./contents.ts";
 import type { Made } from "./data-maker.ts";
@@ -58,14 +58,14 @@ describe.each(releases)("release $name", ({ release }) => {
 
   test("a configuration means the same, as a file, as variables and as flags", () => {
     const file = configFileOf(release, "n1");
-    const values = ACCEPTED_KEYS.map((key) => [key, file.content[settingName(key)]] as const);
+    const values = SETTING_KEYS.map((key) => [key, file.content[settingName(key)]] as const);
     const texts = values.filter(([, value]) => value !== undefined && value !== "");
     const flags = Object.fromEntries(texts.map(([key, value]) => [key, String(value)]));
     const environment = Object.fromEntries(
       texts.map(([key, value]) => [variableName(key), String(value)]),
     );
     const current = Object.fromEntries(
-      Object.entries(made.config).filter(([key]) => !isRetired(key)),
+      Object.entries(made.config).filter(([key]) => removalOf(key) === undefined),
     );
     for (const sources of [{ file }, { environment }, { flags }])
       expect(loadConfig({ environment: {}, flags: {}, ...sources }).config).toMatchObject(current);

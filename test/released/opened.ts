@@ -17,7 +17,7 @@ import { DiskImage, type Entry, Inode } from "../../src/simulated-world/disk-ima
 import { type SimNode, SimWorld } from "../../src/simulated-world/world.ts";
 import { peerPortsOf } from "../../src/simulator/cluster.ts";
 import { createNodeJobs } from "../../src/node/node-jobs.ts";
-import { NODES } from "./cluster.ts";
+import { NODES, withoutRemovedSettings } from "./cluster.ts";
 import type { Send } from "./reads.ts";
 import { rethrow } from "../harness/parts/open-store.ts";
 
@@ -159,7 +159,8 @@ function configOf(release: string, name: string | undefined): Config {
 
 export function configFileOf(release: string, name: string): ConfigFile {
   const path = join(release, `${name}.toml`);
-  const content = Bun.TOML.parse(readFileSync(path, "utf8")) as Record<string, unknown>;
+  const text = withoutRemovedSettings(readFileSync(path, "utf8"));
+  const content = Bun.TOML.parse(text) as Record<string, unknown>;
   return { path, content, isReadableByOthers: false };
 }
 

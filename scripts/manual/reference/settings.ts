@@ -8,7 +8,6 @@ import {
   settingName,
   variableName,
 } from "../../../src/config.ts";
-import { RETIRED_KEYS, RETIRED_SETTINGS } from "../../../src/config/retired-settings.ts";
 import { OTHER_VARIABLES } from "../../../src/config/load-config.ts";
 import { type Row, code, page, table } from "./markdown.ts";
 
@@ -74,12 +73,6 @@ export function settingsPage(): string {
     presetTable(),
     "## Other environment variables",
     table(["variable", "meaning"], OTHER_VARIABLES.map(variableRow)),
-    "## Settings without effect",
-    "These are accepted with a warning, so that existing configurations and saved plans still load.",
-    table(
-      ["setting", "instead"],
-      RETIRED_KEYS.map((key) => [`\`${settingName(key)}\``, RETIRED_SETTINGS[key]]),
-    ),
   );
 }
 

@@ -4,10 +4,9 @@
  */
 
 import { type Command, Option } from "commander";
+import { HutchError } from "../../base/errors.ts";
 import { atHome } from "../../base/machine/home.ts";
 import {
-  ACCEPTED_KEYS,
-  type AcceptedKey,
   type AnySetting,
   type SettingKey,
   SETTINGS,
@@ -17,7 +16,7 @@ import {
 } from "../../config.ts";
 import { isLinkVariable } from "../../config/foreign-variables.ts";
 import { type ConfigFile, type LoadedConfig, loadConfig } from "../../config/load-config.ts";
-import { RETIRED_KEYS } from "../../config/retired-settings.ts";
+import { REMOVED_NAMES, removalOf } from "../../config/removed-settings.ts";
 import { readConfigFile } from "./config-file.ts";
 import { homeFolder } from "../../bun/home-folder.ts";
 import { withSecretPaths } from "./secret-paths.ts";
@@ -35,15 +34,19 @@ export function addSettingOptions(command: Command, except: readonly SettingKey[
     const option = new Option(`--${settingName(key)}${value}`, `${about}${suffix}`);
     command.addOption(option.helpGroup(`${group[0]!.toUpperCase()}${group.slice(1)}:`));
   }
-  for (const key of RETIRED_KEYS)
-    command.addOption(new Option(`--${settingName(key)} <VALUE>`).hideHelp());
+  for (const name of REMOVED_NAMES) {
+    const refuse = (): never => {
+      throw new HutchError("bad-config", `--${name}: ${removalOf(name)}`);
+    };
+    command.addOption(new Option(`--${name} <VALUE>`).argParser(refuse).hideHelp());
+  }
   return command;
 }
 
 /** The settings among parsed options, by property name, still as strings. */
-export function settingFlags(options: Options): Partial<Record<AcceptedKey, unknown>> {
-  const flags: Partial<Record<AcceptedKey, unknown>> = {};
-  for (const key of ACCEPTED_KEYS) {
+export function settingFlags(options: Options): Partial<Record<SettingKey, unknown>> {
+  const flags: Partial<Record<SettingKey, unknown>> = {};
+  for (const key of SETTING_KEYS) {
     const value = options[new Option(`--${settingName(key)}`).attributeName()];
     if (value !== undefined) flags[key] = value;
   }
@@ -51,8 +54,8 @@ export function settingFlags(options: Options): Partial<Record<AcceptedKey, unkn
 }
 
 /** The settings among parsed options as arguments for another process, without those of `except`. */
-export function settingArguments(options: Options, except: readonly AcceptedKey[]): string[] {
-  const flags = Object.entries(settingFlags(options)) as [AcceptedKey, unknown][];
+export function settingArguments(options: Options, except: readonly SettingKey[]): string[] {
+  const flags = Object.entries(settingFlags(options)) as [SettingKey, unknown][];
   return flags
     .filter(([key]) => !except.includes(key))
     .flatMap(([key, value]) => {

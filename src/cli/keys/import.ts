@@ -187,7 +187,6 @@ async function* linesFrom(
     yield rows.flatMap((read) => {
       const record = count++;
       if (isBefore(place, read, record) || done.has(record)) return [];
-      // An older node would ignore a parameter of the request, whereas it refuses an unknown field.
       const row = onOneLine(options["crdt"] === true ? asCrdt(read) : read);
       const { json, refusal } = row;
       const [, key = keyOf(row), content] = PLAIN_START.exec(json) ?? [];

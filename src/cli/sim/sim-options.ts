@@ -1,9 +1,8 @@
 /** The options of `hutch sim`: which runs to do, what happens in them, and how they are reported. */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { ACCEPTED_KEYS, type AcceptedKey, settingName } from "../../config.ts";
-import { retiredWarning } from "../../config/load-config.ts";
-import { isRetired } from "../../config/retired-settings.ts";
+import { SETTING_KEYS, type SettingKey, settingName } from "../../config.ts";
+import { removalOf } from "../../config/removed-settings.ts";
 import { nearest } from "../../base/text/nearest.ts";
 import { configOf } from "../../simulator/cluster-config.ts";
 import { type DrawOptions, drawPlan } from "../../simulator/draw-plan.ts";
@@ -88,15 +87,6 @@ export function readSimRequest(options: Options, machine: SimMachine): SimReques
   };
 }
 
-/** The warnings about retired settings among the knobs of a saved plan, or of `--set`. */
-export function knobWarnings({ source, draw }: SimRequest): string[] {
-  const [origin, knobs] =
-    "plan" in source ? [source.path, source.plan.knobs] : ["--set", draw.knobs];
-  return Object.keys(knobs ?? {})
-    .filter(isRetired)
-    .map((key) => retiredWarning(origin, key));
-}
-
 function sourceOf(options: Options, machine: SimMachine): SimRequest["source"] {
   const path = options["plan"];
   if (typeof path === "string")
@@ -171,9 +161,9 @@ function unknownKind(name: string, word: string, known: readonly string[]): Hutc
   );
 }
 
-function settingsOf(settings: unknown): Partial<Record<AcceptedKey, string>> | undefined {
+function settingsOf(settings: unknown): Partial<Record<SettingKey, string>> | undefined {
   if (!Array.isArray(settings)) return undefined;
-  const values: Partial<Record<AcceptedKey, string>> = {};
+  const values: Partial<Record<SettingKey, string>> = {};
   for (const setting of settings as readonly string[]) {
     const [name, ...value] = setting.split("=");
     if (name === undefined || value.length === 0)
@@ -196,12 +186,13 @@ function checkSettings(draw: DrawOptions): void {
   }
 }
 
-function settingKeyOf(name: string): AcceptedKey {
-  const open = ACCEPTED_KEYS.filter((key) => isRetired(key) || !CLUSTER_SETTINGS.includes(key));
+function settingKeyOf(name: string): SettingKey {
+  const open = SETTING_KEYS.filter((key) => !CLUSTER_SETTINGS.includes(key));
   const key = open.find((own) => settingName(own) === name);
   if (key !== undefined) return key;
   const question = guess(name, open.map(settingName));
-  throw new HutchError("usage", `--set: there is no setting "${name}" to set here${question}`);
+  const mistake = removalOf(name) ?? `there is no setting "${name}" to set here${question}`;
+  throw new HutchError("usage", `--set: ${mistake}`);
 }
 
 function guess(word: string, known: readonly string[]): string {

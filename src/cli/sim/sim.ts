@@ -23,7 +23,7 @@ import {
   reportLine,
   storyLines,
 } from "./sim-lines.ts";
-import { type SimRequest, knobWarnings, readSimRequest } from "./sim-options.ts";
+import { type SimRequest, readSimRequest } from "./sim-options.ts";
 import type { SimReport, SimJob } from "./sim-protocol.ts";
 import { kindOption } from "./sim-words.ts";
 import { CHANGE_WORDS, FAULT_WORDS, FEATURE_WORDS } from "../../simulator/plan.ts";
@@ -51,7 +51,6 @@ export async function sim(options: Options): Promise<void> {
     freshSeed: () => Math.floor(Math.random() * FRESH_SEEDS),
     readFile,
   });
-  knobWarnings(request).forEach(note);
   const session = new SimSession(request, tellerOf(request));
   const stop = (): void => session.stop();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, stop);

@@ -14,7 +14,7 @@ class Session {
   /** `open` until a node asks for a token. */
   status: "open" | "signed-out" | "signed-in" = "open";
   token = "";
-  /** `undefined` also if the node is of a release that does not tell. */
+  /** `undefined` until the user signs in. */
   holder: TokenHolder | undefined;
   /** Why a node has asked for a token; "" if the user has signed out. */
   reason = "";
@@ -30,7 +30,7 @@ class Session {
     return () => this.#listeners.delete(listener);
   }
 
-  signIn(token: string, holder: TokenHolder | undefined): void {
+  signIn(token: string, holder: TokenHolder): void {
     this.#set("signed-in", token, holder, "");
   }
 

@@ -118,6 +118,17 @@ test.each([
   expect((thrown as TypingMistake).message).toContain(message);
 });
 
+test.each([[["serve"]], [["cluster"]], [["config", "print"]]])(
+  "`hutch %p` refuses the flag of a removed setting",
+  async (command) => {
+    const refusal = await buildProgram()
+      .run([...command, "--w", "3"])
+      .catch((error: unknown) => error);
+    const message = expect.stringMatching(/^--w: .* no longer exists.*--consistency LEVEL/);
+    expect(refusal).toMatchObject({ code: "bad-config", message });
+  },
+);
+
 test("what is right is taken as it is", () => {
   expect(splitAddress("demo/a/b")).toEqual({ bucket: "demo", key: "a/b" });
   expect(checkBucket("my-bucket.2")).toBe("my-bucket.2");

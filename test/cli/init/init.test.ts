@@ -207,27 +207,19 @@ test("a changed original reaches the machines, but an edited copy is kept and na
 
 const secretsOfA = () => withSecretPaths(readConfigFile(at("a/hutch.toml")), parent);
 
-test("relative secrets lie beside the configuration, unless only the working directory has them", () => {
-  run({ machines });
-  fs.renameSync(at("a/tokens.json"), join(parent, "tokens.json"));
-  const { content, warnings } = secretsOfA();
-  expect(content).toMatchObject({ "auth-tokens": "tokens.json", "tls-key": at("a/key.pem") });
-  expect(warnings).toEqual([expect.stringContaining(`using ${join(parent, "tokens.json")} from`)]);
-});
-
 test.each([
   ["auth-tokens", "tokens.json"],
   ["cluster-key-file", "cluster.keys"],
   ["tls-key", "key.pem"],
 ])(
-  "%s in the working directory is refused if it differs from the file beside the configuration",
+  "%s lies beside the configuration, and is refused if only the working directory has it",
   (name, file) => {
     run({ machines });
     const [beside, other] = [at(`a/${file}`), join(parent, file)];
-    fs.copyFileSync(beside, other);
-    expect(secretsOfA()).toMatchObject({ content: { [name]: beside }, warnings: [] });
-    fs.appendFileSync(other, "more");
-    expect(secretsOfA).toThrow(`${name}: ${beside} differs from ${other}`);
+    fs.writeFileSync(other, "another");
+    expect(secretsOfA().content[name]).toBe(beside);
+    fs.rmSync(beside);
+    expect(secretsOfA).toThrow(`move ${other} there, or write that absolute path`);
   },
 );
 

@@ -17,7 +17,7 @@ import {
 } from "../../../src/cli/sim/sim-lines.ts";
 import { withSavedPlan } from "../../../src/cli/sim/saved-plans.ts";
 import { doJob, type Laboratory } from "../../../src/cli/sim/sim-job.ts";
-import { knobWarnings, readSimRequest, type SimMachine } from "../../../src/cli/sim/sim-options.ts";
+import { readSimRequest, type SimMachine } from "../../../src/cli/sim/sim-options.ts";
 import { failedReport, type SimJob, type SimReport } from "../../../src/cli/sim/sim-protocol.ts";
 import { type Lane, SimSession, type SimTeller } from "../../../src/cli/sim/sim.ts";
 import { SimTotals } from "../../../src/cli/sim/sim-totals.ts";
@@ -590,14 +590,11 @@ describe("a session", () => {
   });
 });
 
-test("a retired setting in a saved plan or in --set is accepted with a warning", () => {
-  const plan = { ...drawPlan("retired", {}), knobs: { tableVersion: "1" } };
-  const saved = readSimRequest(
-    { plan: "old.json" },
-    { ...MACHINE, readFile: () => JSON.stringify(plan) },
+test("a removed setting in a saved plan or in --set is refused", () => {
+  const plan = { ...drawPlan("removed", {}), knobs: { tableVersion: "1" } };
+  const machine = { ...MACHINE, readFile: () => JSON.stringify(plan) };
+  expect(() => readSimRequest({ plan: "old.json" }, machine)).toThrow(
+    "the setting table-version no longer exists, so delete it",
   );
-  expect([saved, request({ set: ["rejoin=rebuild"] })].flatMap(knobWarnings)).toEqual([
-    expect.stringContaining("old.json: table-version has no effect"),
-    expect.stringContaining("--set: rejoin has no effect"),
-  ]);
+  expect(() => request({ set: ["rejoin=rebuild"] })).toThrow("--set: the setting rejoin no longer");
 });

@@ -124,7 +124,7 @@ test.concurrent(
       expect(await send(urlOf(cluster, 0, "app/deleted"), "DELETE", "QUORUM")).toBe("204");
       await churn(cluster, 0, others);
       await Bun.sleep(LONG_MS);
-      await cluster.restart(2, ["--rejoin", "rebuild"]);
+      await cluster.restart(2);
       const values = {
         ...Object.fromEntries(own.map((place) => [place, "200 only here"])),
         "app/deleted": "404",

@@ -48,7 +48,7 @@ describe("collection", () => {
   });
 
   test("nothing is collected while an owner is away, and it gets the deletions when it is back", () => {
-    const cluster = formed("away", { flags: { maxAbsenceMs: "7s", rejoin: "rebuild" } });
+    const cluster = formed("away");
     fill(cluster, GONE, "gone");
     cluster.crash(2);
     cluster.world.run(2000);
