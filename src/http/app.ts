@@ -13,6 +13,7 @@ import { RegExpRouter } from "hono/router/reg-exp-router";
 import { zValidator } from "@hono/zod-validator";
 import { BATCH_TYPE } from "../base/encoding/batch-groups.ts";
 import { HutchError } from "../base/errors.ts";
+import { unlessLate } from "./exchange/after-stall.ts";
 import { problemAnswer, sendsAway } from "./exchange/answers.ts";
 import { type CallRule, Exchange } from "./exchange/exchange.ts";
 import { answerWhen, problemOf } from "./exchange/late-answer.ts";
@@ -139,7 +140,7 @@ function ruleOf(route: Route, audit: Audit): HandlerRule {
   const { query } = route;
   const rule = plainRule(route);
   const placed = isOfOneNode(route) ? atNamedNode(route) : route.handle;
-  const strict = rule.options.around(placed);
+  const strict = rule.options.around(unlessLate(route, placed));
   const handle = isAct(route) || route.isAudited === true ? audit.around(strict) : strict;
   return { ...rule, handle: query === undefined ? handle : afterQuery(query, handle) };
 }

@@ -89,6 +89,12 @@ export interface WaitObserver {
   waited(phase: WaitPhase, durationMs: number, node: string): void;
 }
 
+/** The client of a request, at the node that holds its connection. */
+export interface Caller {
+  /** It has closed the connection. */
+  readonly isGone: boolean;
+}
+
 export interface ReadRequest {
   /** The context of the calling span, if the operation is traced. Neither it nor `waits` affects the result. */
   trace?: TraceContext | undefined;
@@ -165,6 +171,8 @@ export function dependsOnStored({ condition }: WriteRequest): boolean {
 
 /** A write also has all options of a read. */
 export interface WriteRequest extends ReadRequest {
+  /** Just after a stall of the node, the write does not begin if this client has left. */
+  readonly caller?: Caller | undefined;
   /** `patch` is an update of a CRDT. `touch` only extends the expiry (`causality/touch.ts`). */
   readonly kind: "put" | "delete" | "patch" | "touch";
   /** Empty for a delete and a touch. For a patch, it is the change as JSON (`causality/change.ts`). */
@@ -227,6 +235,7 @@ export function emptyWrite(
     session: "",
     trace: undefined,
     waits: undefined,
+    caller: undefined,
   };
 }
 

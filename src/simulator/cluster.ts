@@ -54,6 +54,8 @@ interface Life {
 
 /** The network delay between a client and any node. */
 const CLIENT_DELAY_MS = 0.2;
+/** A runtime reports the close of a connection some turns after the request before it. */
+const CLOSE_DELAY_MS = 2;
 const FORM_MS_MAX = 30_000;
 const QUIESCE_MS_MAX = 180_000;
 /** Within this time gossip detects every crash and restart, and connections to dead processes are dropped. */
@@ -327,6 +329,20 @@ export class SimCluster {
   /** One request to one node, from the outside. Never rejects. */
   send(index: number, path: string, init: RequestInit = {}): Promise<Heard> {
     return this.ask(index, new Request(`http://localhost${path}`, init), readAnswer);
+  }
+
+  /**
+   * `send` for a client that closes its connection after `patienceMs`. The node sees the close a moment after the
+   * request, also if both have waited for it. `ended` is the node's response, which may come too late to be heard.
+   */
+  sendAndLeave(index: number, path: string, init: RequestInit, patienceMs: number) {
+    const { clock } = this.machines[index]!;
+    const connection = new AbortController();
+    const ended = this.send(index, path, { ...init, signal: connection.signal });
+    const heard = Promise.race([ended, this.sleep(patienceMs).then((): Heard => "lost")]);
+    const close = (): void => void clock.after(CLOSE_DELAY_MS, () => connection.abort("closed"));
+    if (this.isUp(index)) void heard.then(() => clock.after(CLIENT_DELAY_MS, close));
+    return { heard, ended };
   }
 
   /** Applies `read` to a node's response, if its process lives that long. */

@@ -484,6 +484,8 @@ describe("server-made keys", () => {
     const headers = { "Idempotency-Key": "1" };
     const old = (await send("POST /v1/kv/demo", "old", headers)).headers.get("location")!;
     clock.leap(11 * 60_000);
+    // Just after such a pause, a write would wait for the clock.
+    clock.advance(2000);
     const young = (await send("POST /v1/kv/demo", "new", headers)).headers.get("location")!;
     expect(young).not.toBe(old);
     expect((await send("POST /v1/kv/demo", "new", headers)).headers.get("location")).toBe(young);

@@ -1,6 +1,6 @@
 /** What standard headers want of the stored version (RFC 9110, section 13), and of a body that is only a part (section 14.5). */
 import { describe, expect, test } from "bun:test";
-import { WAKING_MS } from "../../src/cluster/local/replica/claims.ts";
+import { WAKING_MS } from "../../src/cluster/interface/clients/late-writes.ts";
 import { ROUTES } from "../../src/http/routes.ts";
 import { parseHttpDate } from "../../src/base/text/dates.ts";
 import { type Fixture, fixture, problemOf } from "./fixture.ts";
@@ -24,7 +24,7 @@ async function stored(): Promise<Stored> {
   const modifiedMs = Date.parse(headers.get("last-modified")!);
   const at = (ms: number): string => new Date(modifiedMs + ms).toUTCString();
   f.clock.leap(DAY_MS);
-  // A node refuses idempotent writes for a moment after such a pause.
+  // Just after such a pause, a write would wait for the clock.
   f.clock.advance(WAKING_MS);
   return {
     f,

@@ -19,6 +19,7 @@ import { BLOB_BUGS } from "./blob-bugs.ts";
 import { BUCKETS } from "./bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
 import { CLAIM_BUGS } from "./claim-bugs.ts";
+import { LATE_WRITE_BUGS } from "./late-write-bugs.ts";
 import { CONDITION_BUGS } from "./condition-bugs.ts";
 import { CLOCKS } from "./clock-bugs.ts";
 import { COLD } from "./cold-bugs.ts";
@@ -766,6 +767,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...ATTEMPTS,
   ...DUPLICATE_BUGS,
   ...CLAIM_BUGS,
+  ...LATE_WRITE_BUGS,
   ...CONDITION_BUGS,
   ...CLOCKS,
   ...COLD,

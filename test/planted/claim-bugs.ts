@@ -208,9 +208,9 @@ export const CLAIM_BUGS: readonly PlantedBug[] = [
   foundIn("a request that has waited in a node for ten minutes is refused")(
     "long-pause-forgotten",
     "A request that has waited for ten minutes counts again.",
-    "keys/replicated/choose-coordinator",
-    "node.cluster.claims.expectAwake();",
-    "void node;",
+    "interface/clients/write-entry",
+    "late.expectAwake();",
+    "",
   ),
   foundIn("a claim needs a majority in each active layout")(
     "claim-in-read-layout-only",

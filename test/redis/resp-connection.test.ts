@@ -59,6 +59,7 @@ class TestClient {
       },
       openRuns: new OpenRuns(),
       turnEnd: new TurnEnd(clock),
+      stalls: { recentStall: () => 0 },
       buckets: ["app", "other"],
       commandBytesMax: 2 * VALUE.length,
       wantsToken: false,

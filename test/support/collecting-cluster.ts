@@ -2,11 +2,12 @@
  * A cluster in which the test decides when tombstones are collected and when the horizon advances. The nodes run no
  * sweeps of their own, and no rounds of the horizon, which would repair the replicas that a test has left unequal.
  */
+import { LONG_PAUSE_MS, WAKING_MS } from "../../src/cluster/interface/clients/late-writes.ts";
 import { DRIFT_MAX_MS, HOUR_MS, ScriptedCluster } from "./scripted-cluster.ts";
 
 export const GC_DELAY_MS = 24 * HOUR_MS;
 /** By then the nodes have noticed their sleep, and gossip has spread that. */
-const WAKING_MS = 250;
+const NOTICE_MS = 250;
 
 export class CollectingCluster extends ScriptedCluster {
   constructor(count, options = {}) {
@@ -30,7 +31,7 @@ export class CollectingCluster extends ScriptedCluster {
   /** All machines are suspended, so hours pass without any event. Returns when the nodes serve again. */
   sleep(forMs) {
     for (const { index } of this.running) this.sim.machines[index].sleep(forMs);
-    this.pass(forMs + WAKING_MS);
+    this.pass(forMs + NOTICE_MS + (forMs < LONG_PAUSE_MS ? 0 : WAKING_MS));
     this.serving(...this.running);
   }
 

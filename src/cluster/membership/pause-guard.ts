@@ -10,6 +10,8 @@
  *
  * Every check is also a beat. A node that works through a long queue has late timers but is not paused, and
  * `peers/link-age.ts` drops the queued messages whose senders have timed out.
+ *
+ * A shorter gap is a stall, after which only the writes of clients are in doubt (`clients/late-writes.ts`).
  */
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -20,8 +22,15 @@ export const BEAT_MS = 50;
 export const PAUSE_MS = 1000;
 /** A machine suspend of at least this length is a pause too. No deadline counts it, so queued messages look fresh. */
 const NAP_MS = 50;
+/** A longer gap is a stall. So is every pause of that length. */
+export const STALL_MS = 250;
+/** The input that has queued up in a stall is read within as long again, and at the latest within this time. */
+export const AFTER_STALL_MS_MAX = 1000;
 
 export class PauseGuard {
+  stallCount = 0;
+  /** Monotonic. */
+  afterStallUntilMs = -Infinity;
   readonly #clock: Clock;
   readonly #onPause: (gapMs: number, hasSlept: boolean) => void;
   readonly #onBeat: (lateMs: number) => void;
@@ -57,8 +66,20 @@ export class PauseGuard {
     const sleptMs = this.#sleep.since(this.#clock.wallMs(), nowMs);
     const gapMs = nowMs - this.#lastBeatMs + sleptMs;
     this.#lastBeatMs = nowMs;
+    if (gapMs > STALL_MS && this.#timer !== undefined) this.#noteStall(gapMs, nowMs);
     if (this.#timer === undefined || (gapMs <= PAUSE_MS && sleptMs < NAP_MS)) return;
     this.#onPause(gapMs, sleptMs > 0);
+  }
+
+  /** As of the last check: input may be as old as a stall. */
+  get isAfterStall(): boolean {
+    return this.#lastBeatMs < this.afterStallUntilMs;
+  }
+
+  #noteStall(gapMs: number, nowMs: number): void {
+    this.stallCount++;
+    const untilMs = nowMs + Math.min(gapMs, AFTER_STALL_MS_MAX);
+    this.afterStallUntilMs = Math.max(this.afterStallUntilMs, untilMs);
   }
 
   stop(): void {

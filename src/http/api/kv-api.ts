@@ -11,6 +11,7 @@ import type { LargeValue } from "../../causality/large-value.ts";
 import type {
   BoundedResult,
   BucketProperties,
+  Caller,
   ExportedKey,
   InventoryBucket,
   ReadRequest,
@@ -23,6 +24,7 @@ import type {
 import type { PrefixDeletionApi } from "../../administration/prefix-deletion.ts";
 import type { RecoveryPointApi } from "../../administration/recovery-points.ts";
 import type { CommandStore } from "../../redis/bucket-commands.ts";
+import type { Stalls } from "../../redis/connection/stall-watch.ts";
 import type { BackupApi } from "./backup-api.ts";
 
 export interface KvApi extends CommandStore {
@@ -37,6 +39,14 @@ export interface KvApi extends CommandStore {
   readonly backups: BackupApi;
   readonly points: RecoveryPointApi;
   readonly deletions: PrefixDeletionApi;
+  readonly lateWrites: LateWriteApi;
+}
+
+interface LateWriteApi extends Stalls {
+  /** Call it just after a stall. Rejects if the caller has left. */
+  expectCaller(caller: Caller): Promise<void>;
+  /** Throws for some seconds after a very long pause. */
+  expectAwake(): void;
 }
 
 /** The first Redis write makes its bucket strong, unless someone has chosen its kind. */

@@ -98,6 +98,7 @@ export function writeRequestOf(
   const { consistency, timeoutMs, session } = optionsOf(exchange, bucket);
   const request = emptyWrite(kind, consistency, timeoutMs);
   request.session = session;
+  request.caller = exchange;
   if (kind === "put") request.contentType = contentTypeOf(exchange);
   addOptions(exchange, request);
   return observed(exchange, request);

@@ -241,6 +241,7 @@ function operationOf(
   if (members.context !== "") services.kv.keys.checkContext(bucket, key, members.context);
   if (input.op === "get") return { bucket, key, write: undefined };
   const write = { ...emptyWrite(input.op, consistency, timeoutOf(exchange)), ...members };
+  write.caller = exchange;
   return { bucket, key, write: observed(exchange, write) };
 }
 

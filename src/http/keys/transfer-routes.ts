@@ -403,6 +403,7 @@ class Import {
     const idempotencyKey = this.#idempotency.ofWrite(key);
     const request: WriteRequest = {
       ...emptyWrite(kind, this.#consistency, this.#timeoutMs),
+      caller: this.#exchange,
       value,
       idempotencyKey,
       condition: conditionOf(members),

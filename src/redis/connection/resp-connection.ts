@@ -5,7 +5,8 @@
  *
  * Invariant: no command waits for admission after its client has closed the connection. It would run late, and could
  * undo a write that was acknowledged meanwhile. It is not dropped either, because some clients send and close. Only a
- * flush stops (`many-keys.ts`), and reads are left out once their replies cannot be sent.
+ * flush stops (`many-keys.ts`), and reads are left out once their replies cannot be sent. Just after a
+ * stall of the node, the writes of a client that has closed are refused (`stall-watch.ts`).
  */
 import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -31,12 +32,14 @@ import { SYNTAX_ERROR, Words, lengthOf } from "../words.ts";
 import { OpenTransaction, flushAll, isFlushAll } from "./open-transaction.ts";
 import { CutList, Pushes, type RespReply, shaped } from "./resp-shapes.ts";
 import { REDIS_VERSION, SERVER_COMMANDS, hasSection } from "./server-commands.ts";
+import { type Stalls, StallWatch } from "./stall-watch.ts";
 import { subscriberReply } from "../pubsub/subscribe-commands.ts";
 import { Subscriber } from "../pubsub/subscriber.ts";
 
 /** The state that all connections of a node share. */
 export interface RespNode extends DatabaseNode {
   readonly turnEnd: TurnEnd;
+  readonly stalls: Stalls;
   readonly commandBytesMax: number;
   /** Whether commands require `AUTH` first. */
   readonly wantsToken: boolean;
@@ -153,6 +156,7 @@ export class RespConnection implements SocketClient {
   readonly #subscriber: Subscriber;
   readonly #identity = new ClientIdentity();
   readonly #transaction = new OpenTransaction();
+  readonly #stall: StallWatch;
   #isPaused = false;
   #isAdvancing = false;
   /** Whether it waits for its turn at an overloaded node. */
@@ -184,6 +188,7 @@ export class RespConnection implements SocketClient {
   constructor(node: RespNode, outlet: SocketOutlet) {
     this.#node = node;
     this.#outlet = outlet;
+    this.#stall = new StallWatch(node.stalls);
     this.#reader = new CommandReader(UNAUTHENTICATED_LIMITS);
     this.#setAdmitted(!node.wantsToken);
     this.#gate = node.gateOf(outlet.address ?? "");
@@ -233,6 +238,7 @@ export class RespConnection implements SocketClient {
   receive(chunk: Uint8Array): void {
     if (this.#isEnding) return;
     this.#reader.add(chunk);
+    this.#stall.noteInput();
     this.#gate.received(chunk.length);
     // The socket may hand over any amount in one turn of the loop, before the memory guard is asked.
     if (this.#reader.heldBytes > PIECE_BYTES) this.#setPaused(true);
@@ -259,7 +265,8 @@ export class RespConnection implements SocketClient {
 
   /** Sent replies free slots for commands, and some of those complete at once. */
   #advance(admitted = 0): void {
-    const isMore = this.#takeCommands(admitted);
+    const isMore = this.#waitsAfterStall(admitted) || this.#takeCommands(admitted);
+    if (!isMore) this.#stall.hasOldInput = false;
     let hasSent = false;
     while (this.#flush()) hasSent = true;
     this.#backlogBytes = isMore ? Math.min(this.#backlogBytes, this.#reader.memoryBytes) : 0;
@@ -272,8 +279,17 @@ export class RespConnection implements SocketClient {
     const wantsInput = !isMore || (isWaiting && this.#reader.heldBytes <= PIECE_BYTES);
     if (isOver && this.#answers.length === 0) this.#outlet.end();
     else if (this.#isFull) this.#setPaused(!this.#growBacklog());
+    else if (this.#stall.isWaiting)
+      this.#setPaused(this.#reader.heldBytes > PIECE_BYTES && !this.#growBacklog());
     else if (this.#places >= this.#placesMax) this.#setPaused(true);
     else if (wantsInput && this.#places <= this.#placesMax / 2) this.#setPaused(false);
+  }
+
+  #waitsAfterStall(admitted: number): boolean {
+    const hasInput = this.#reader.heldBytes > 0 || this.#heldBack !== undefined;
+    if (!hasInput || this.#isEnding) return false;
+    if (!this.#stall.isWaiting) void this.#stall.beginWait()?.then(() => this.#advance(admitted));
+    return this.#stall.isWaiting;
   }
 
   #setPaused(isPaused: boolean): void {
@@ -443,6 +459,8 @@ export class RespConnection implements SocketClient {
       const counts = ARGUMENT_COUNTS.get(name);
       if (counts !== undefined) expectWords(name, wordCount - 1, counts);
       if (OPEN_COMMANDS.has(name)) return;
+      const isLate = this.#stall.hasOldInput && this.#hasInputEnded;
+      if (isLate && !onlyReplies(name) && !this.#isOwn(name)) throw this.#node.stalls.refusal();
       this.#gate.admit(name);
       if (!UNMETERED.has(name)) this.#hold(bytes);
     } catch (thrown) {

@@ -1,7 +1,9 @@
 /** Nodes that got no processor time for a while, or whose machine slept, with requests in their queues. */
 import { describe, expect, test } from "bun:test";
+import { WAKING_MS } from "../../../src/cluster/interface/clients/late-writes.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { LATE_WRITES } from "../writes/late-writes.scenes.ts";
 import { SLOW_START } from "./slow-start.scenes.ts";
 
 const PAUSE_MS = 2000;
@@ -74,6 +76,7 @@ describe("an hour on the wall clock", () => {
       expect(put(cluster, "long", { "X-TTL": "7200" })).toBe(204);
       for (const index of cluster.present) cluster.machines[index]!.sleep(HOUR_MS);
       cluster.world.run(HOUR_MS);
+      if (nodes > 1) cluster.world.run(WAKING_MS);
       if (nodes > 1) cluster.quiesce();
       expect(["short", "long", "new"].map((key) => get(cluster, key))).toEqual([404, 200, 404]);
       expect(put(cluster, "new")).toBe(204);
@@ -163,3 +166,5 @@ describe("a coordinator whose machine sleeps does not write over what was acknow
     expect(cluster.request(other, PATH, { headers: ALL }).text).toBe("newer");
   });
 });
+
+test.each(LATE_WRITES)("%s", (_title, scene) => scene());

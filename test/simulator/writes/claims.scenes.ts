@@ -1,7 +1,8 @@
 /** A coordinator falls silent at the worst moment, and the retry goes to another (docs/internals/decisions/writes.md#claims). */
 import { deepStrictEqual as same, ok } from "node:assert";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { CLAIMED_WRITES_MAX, WAKING_MS } from "../../../src/cluster/local/replica/claims.ts";
+import { WAKING_MS } from "../../../src/cluster/interface/clients/late-writes.ts";
+import { CLAIMED_WRITES_MAX } from "../../../src/cluster/local/replica/claims.ts";
 import { MissedClaims } from "../../../src/cluster/local/replica/missed-claims.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";

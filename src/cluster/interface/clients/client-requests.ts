@@ -34,6 +34,7 @@ import { Quota } from "../../whole-buckets/sizes/quota.ts";
 import { BoundedReads } from "./bounded-reads.ts";
 import { BucketRequests } from "./bucket-requests.ts";
 import { KeyRequests } from "./key-requests.ts";
+import { LateWrites } from "./late-writes.ts";
 import { ListingRequests } from "./listing-requests.ts";
 import { RedisDatabases } from "./redis-databases.ts";
 
@@ -41,6 +42,7 @@ export class ClientRequests implements Mechanism {
   /** The node's name, as users see it. */
   readonly nodeId: string;
   readonly keys: KeyRequests;
+  readonly lateWrites: LateWrites;
   readonly feed: ChangeFeed;
   readonly points: RecoveryPoints;
   readonly listings: ListingRequests;
@@ -101,13 +103,8 @@ export class ClientRequests implements Mechanism {
     const sizes = (this.#sizes = new BucketSizes(node, caches.caches));
     const bounded = (this.#bounded = new BoundedReads(node));
     const bucketAdmin = new BucketAdmin(node, listing, caches, this.voter, exchange, layouts);
-    this.buckets = new BucketRequests(node, gate, {
-      bucketAdmin,
-      inventory,
-      sizes,
-      caches,
-      bounded,
-    });
+    const bucketParts = { bucketAdmin, inventory, sizes, caches, bounded };
+    this.buckets = new BucketRequests(node, gate, bucketParts);
 
     const parts = {
       shared,
@@ -118,8 +115,9 @@ export class ClientRequests implements Mechanism {
       quota: new Quota(node, sizes),
     };
     this.backups = new KeyRestore(parts);
+    const late = (this.lateWrites = new LateWrites(node, guard));
     this.keys = new KeyRequests(
-      { ...parts, caches, bounded, replicated: this.replicated, buckets: this.buckets },
+      { ...parts, late, caches, bounded, replicated: this.replicated, buckets: this.buckets },
       this.backups,
     );
     this.automaticKind = new AutomaticKind(node, gate, bucketAdmin);

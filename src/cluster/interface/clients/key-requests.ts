@@ -177,10 +177,12 @@ export class KeyRequests {
     chunkBytes = CHUNK_BYTES,
   ): Promise<WriteResult> {
     this.#gate.admit();
+    const startMs = this.#node.clock.monoMs();
     const { name } = this.#node.buckets.served(bucketName);
     await this.#parts.quota.expectRoom(this.#node.buckets.served(name));
     using upload = new LargeUpload(this.#parts.chunkWrites, name, key, chunkBytes);
     const large = await upload.store(body);
+    this.#parts.late.expectCallerSince(request.caller, startMs);
     // If this fails, a replica may still have stored the manifest. The chunk sweep finds out.
     return this.write(bucketName, key, { ...request, ...manifestOf(large, request.meta) });
   }

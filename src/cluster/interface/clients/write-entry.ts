@@ -11,7 +11,7 @@ import type { Stage } from "../../../base/concurrency/stages.ts";
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { BucketKindName } from "../../../quorum/bucket-kind.ts";
 import { rewrittenBytesOf } from "../../../quorum/large-rewrite.ts";
-import type { WriteRequest, WriteResult } from "../../../quorum/operation.ts";
+import type { Caller, WriteRequest, WriteResult } from "../../../quorum/operation.ts";
 import { kindIsChanging } from "../../local/buckets/bucket-fences.ts";
 import type { Epoch } from "../../local/node/operation-epochs.ts";
 import { isStrongWrite } from "../../peers/forwarded-writes.ts";
@@ -25,11 +25,13 @@ import { expectSessions } from "../../keys/request/sessions.ts";
 import { type QuotaParts, writeAboveQuota } from "../../whole-buckets/sizes/above-quota.ts";
 import type { Quota } from "../../whole-buckets/sizes/quota.ts";
 import type { BoundedReads } from "./bounded-reads.ts";
+import type { LateWrites } from "./late-writes.ts";
 
 export interface WriteParts {
   readonly shared: Coordination;
   readonly protocols: Readonly<Record<BucketKindName, KeyProtocol>>;
   readonly gate: RequestGate;
+  readonly late: LateWrites;
   readonly quota: Quota;
   readonly bounded: BoundedReads;
   readonly keys: QuotaParts["keys"];
@@ -117,11 +119,15 @@ class ClientWrite implements Waiter<CoordinatedWrite> {
     this.#waiter = waiter;
   }
 
-  route(): void {
-    const { gate, quota, protocols, shared } = this.#parts;
+  /** @param hasWaited for the news of its client after a stall */
+  route(hasWaited = false): void {
+    const { gate, late, quota, protocols, shared } = this.#parts;
     const request = this.#request;
     try {
       this.#epoch = gate.enter();
+      late.expectAwake();
+      if (late.isAfterStall && !hasWaited && request.caller !== undefined)
+        return this.#routeIfAttended(request.caller, this.#epoch);
       const write = gate.pending(this.#bucketName, this.#key, request, request.timeoutMs);
       const { bucket } = write.place;
       const allowed = quota.admitted(bucket, this.#key, write.request);
@@ -134,6 +140,14 @@ class ClientWrite implements Waiter<CoordinatedWrite> {
     } catch (thrown) {
       this.reject(thrown);
     }
+  }
+
+  /** The write waits outside the gate, and passes all checks again. */
+  #routeIfAttended(caller: Caller, epoch: Epoch): void {
+    const { gate, late } = this.#parts;
+    gate.leave(epoch);
+    this.#epoch = undefined;
+    detour(late.expectCaller(caller), this, () => this.route(true));
   }
 
   resolve(written: CoordinatedWrite): void {

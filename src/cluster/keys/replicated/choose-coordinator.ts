@@ -76,7 +76,6 @@ export class ReplicatedRoute extends WriteRoute {
     if (this.#isInsisting) this.write = { ...this.write, isLastResort: false };
     this.#passing = NO_CAUSES;
     this.#set = this.replicas;
-    if (needsClaim(request)) node.cluster.claims.expectAwake();
     refuseHopeless(this.#set, request);
     return mintersOf(node, this.#set, request);
   }

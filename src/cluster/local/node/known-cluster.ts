@@ -60,7 +60,6 @@ export class KnownCluster {
     this.downtimes = new Downtimes(parts, views);
     this.steadiness = new Steadiness(clock);
     this.claims = new Claims(clock);
-    events.paused.on((gapMs) => this.claims.notePause(gapMs));
     if (ports.directory.previousGeneration > 0) this.claims.restore(ports.directory.savedClaims());
     this.claims.missed.noteAbsences(views.view.state.absences);
     events.layoutsLearned.on(({ absences }) => this.claims.missed.noteAbsences(absences));

@@ -17,8 +17,6 @@
  * - A node forgets a claim when it has the entry on disk, or ten minutes after that claimant's last claim. A refused
  *   write leaves its claim, so the table is bounded. `missed-claims.ts` stands in for claims that are lost earlier.
  * - A clean stop saves the table for the next start (`saved-claims.ts`).
- * - After a pause of nine minutes, a node refuses such writes from its clients for five seconds. A request may have
- *   waited in its socket until the entry of its retry expired.
  */
 import { hex } from "../../../base/bytes.ts";
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";
@@ -34,10 +32,6 @@ export const CLAIMED_WRITES_MAX = 32_768;
 /** Finding the oldest row of a `Map` passes all deleted ones, so several go at a time. */
 const EVICTED_AT_ONCE = CLAIMED_WRITES_MAX / 64;
 const SWEEP_EVERY_MS = 60_000;
-/** After such a pause, the entries of the retries that have overtaken a waiting request may have expired. */
-export const LONG_PAUSE_MS = IDEMPOTENCY_WINDOW_MS - 60_000;
-/** The time in which a node reads the requests that have waited in its sockets. */
-export const WAKING_MS = 5000;
 
 interface Claimant {
   readonly node: NodeId;
@@ -86,7 +80,6 @@ export class Claims {
   /** The oldest first. */
   readonly #rows = new Map<string, Row>();
   #sweptMs: number;
-  #awakeFromMs = -Infinity;
   #isClosed = false;
 
   constructor(clock: Clock) {
@@ -156,19 +149,6 @@ export class Claims {
       for (const { node, leftMs } of claimants)
         row.claimants.push({ node, untilMs: nowMs + leftMs });
     }
-  }
-
-  notePause(gapMs: number): void {
-    if (gapMs >= LONG_PAUSE_MS) this.#awakeFromMs = this.#clock.monoMs() + WAKING_MS;
-  }
-
-  /** Throws while a client's request may be an attempt so old that no node remembers its retry. */
-  expectAwake(): void {
-    if (this.#clock.monoMs() >= this.#awakeFromMs) return;
-    throw new HutchError(
-      "unavailable",
-      "Cannot take the write: this node was paused for so long that it may not recognise a retry",
-    );
   }
 
   #renew(entryKey: Uint8Array, nowMs: number): Row {

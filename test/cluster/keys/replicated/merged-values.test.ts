@@ -6,7 +6,7 @@
  *   - a value that was written whole is a sibling, which a PUT or DELETE settles
  */
 import { describe, expect, test } from "bun:test";
-import { WAKING_MS } from "../../../../src/cluster/local/replica/claims.ts";
+import { WAKING_MS } from "../../../../src/cluster/interface/clients/late-writes.ts";
 import { valuesOf } from "../../../harness/parts/one-node.ts";
 import {
   ScriptedCluster,
