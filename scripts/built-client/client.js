@@ -4468,9 +4468,6 @@ class OpenAnswer {
 
 // src/client/transport/moving-writes.ts
 var MOVED_BYTES_MAX = 64 * 1024;
-function isDurable(acks) {
-  return /durable=[1-9]/.test(acks);
-}
 function mayMove(body = "", consistency, isPlainAndDurable) {
   const isHarmless = consistency === "STRONG" || isPlainAndDurable;
   return isHarmless && !isOutgoing(body) && body.length <= MOVED_BYTES_MAX;
@@ -4516,14 +4513,10 @@ function mixed(value) {
 }
 
 // src/client/operations/calls.ts
-var STRONG_RETRIES_MIN = 8;
-
 class Calls {
   #options;
-  #durableBuckets;
   constructor(options, origin) {
     this.#options = options;
-    this.#durableBuckets = origin ? origin.#durableBuckets : new RecentMap;
     this.order = origin?.order ?? new WriteOrder(this.platform, IS_WORKERD);
     this.unwritten = origin?.unwritten ?? new Map;
   }
@@ -4545,7 +4538,7 @@ class Calls {
   chainLengthMax(bucket) {
     const { isCoalescing, retries, pool } = this.transport.options;
     const mayChain = isCoalescing && retries > 0 && !this.#options.session && pool.takesBatches;
-    return mayChain && this.#durableBuckets.get(bucket) || 0;
+    return mayChain ? this.transport.recognition.writesMax(bucket) : 0;
   }
   idempotencyKey(given = "") {
     return given === "" ? this.platform.newIdempotencyKey() : given;
@@ -4633,7 +4626,7 @@ ${consistency}`;
     if (!isWrite)
       return transport.run(levelled, call, read);
     const readNoting = (response) => {
-      this.#noteDurability(bucket, response.headers);
+      transport.recognition.note(bucket, response.headers);
       return read(response);
     };
     return transport.run(levelled, call, readNoting).finally(() => this.written(`${bucket}/${key}`));
@@ -4644,17 +4637,8 @@ ${consistency}`;
   }
   #mayMove(bucket, { method, headers = {}, body }) {
     const isPlain = method !== "PATCH" && !headers["If-Match"] && !headers["If-None-Match"];
-    return mayMove(body, headers["X-Consistency"], isPlain && !!this.#durableBuckets.get(bucket));
-  }
-  #noteDurability(bucket, headers) {
-    const [buckets, acks] = [this.#durableBuckets, headers.get("X-Acks")];
-    if (acks === null)
-      return;
-    const count = headers.has("X-Fencing-Token") ? STRONG_RETRIES_MIN : Infinity;
-    if (isDurable(acks))
-      buckets.set(bucket, count);
-    else
-      buckets.delete(bucket);
+    const isDurable = this.transport.recognition.writesMax(bucket) > 0;
+    return mayMove(body, headers["X-Consistency"], isPlain && isDurable);
   }
   any(request, isWrite, options, read, turn, owners = []) {
     const { transport, kind, awaitsNode } = this.#options;
@@ -4872,6 +4856,97 @@ function pauseOf(failure, call, isWait) {
   return hasFreshNode ? jitterMs : Math.max(jitterMs, failure.retryAfterMs);
 }
 
+// src/client/transport/recognition.ts
+var KNOWN_MS = 1e4;
+var ASKED_MAX = 16;
+var STRONG_WRITES_MAX = 8;
+var QUESTION = { isWrite: false, isSmall: true, kind: "read" };
+var QUESTION_KEY = "hutch-question";
+var BUCKET_IN_PATH2 = /^\/v1\/(?:kv|kv64|import)\/([^/]+)/;
+
+class Recognition {
+  #platform;
+  #run;
+  #durable = new RecentMap;
+  constructor(platform, run) {
+    this.#platform = platform;
+    this.#run = run;
+  }
+  note(bucket, headers) {
+    const acks = headers.get("X-Acks");
+    if (acks === null)
+      return;
+    if (!/durable=[1-9]/.test(acks))
+      return this.#durable.delete(bucket);
+    this.#confirm(bucket, headers.has("X-Fencing-Token") ? STRONG_WRITES_MAX : Infinity);
+  }
+  #confirm(bucket, writesMax) {
+    const [known, atMs] = [this.#durable.get(bucket), this.#platform.nowMs()];
+    if (!known)
+      return this.#durable.set(bucket, { atMs, writesMax });
+    known.atMs = atMs;
+    known.writesMax = writesMax;
+  }
+  clear() {
+    this.#durable = new RecentMap;
+  }
+  writesMax(bucket) {
+    return this.#durable.get(bucket)?.writesMax ?? 0;
+  }
+  isKnown(bucket) {
+    return this.#platform.nowMs() - (this.#durable.get(bucket)?.atMs ?? -Infinity) < KNOWN_MS;
+  }
+  async holdsFor({ buckets, authorization }, call) {
+    const unknown = [...new Set(buckets)].filter((bucket) => !this.isKnown(String(bucket)));
+    if (!buckets || unknown.length > ASKED_MAX)
+      return;
+    const answers = await Promise.all(unknown.map(async (bucket) => {
+      if (typeof bucket !== "string" || bucketNameMistake(bucket) !== "")
+        return false;
+      const holds = await this.#ask(bucket, authorization, { ...call, ...QUESTION });
+      if (holds)
+        this.#confirm(bucket, this.writesMax(bucket));
+      return holds;
+    }));
+    call.signal?.throwIfAborted();
+    return answers.includes(false) ? false : answers.every(Boolean) || undefined;
+  }
+  #ask(bucket, authorization, call) {
+    const headers = {
+      Authorization: authorization,
+      "Content-Type": "application/x-ndjson",
+      "Idempotency-Key": QUESTION_KEY
+    };
+    const request = {
+      method: "POST",
+      path: bucketPath("import", bucket),
+      headers,
+      body: `
+`
+    };
+    return this.#run(request, call, takesIdempotencyKey).catch(() => {
+      return;
+    });
+  }
+}
+async function takesIdempotencyKey(response) {
+  await readJson(response);
+  return !response.headers.get("X-Ignored")?.includes("idempotency-key");
+}
+function changesOf(request) {
+  if (request.changes)
+    return request.changes();
+  const { method, path, headers = {}, bucket = BUCKET_IN_PATH2.exec(path)?.[1] } = request;
+  const isOverwrite = (method === "PUT" || method === "DELETE") && !(headers["If-Match"] || headers["If-None-Match"] || headers["X-Causal-Context"]);
+  const isStrong = headers["X-Consistency"] === "STRONG";
+  const isKeyed = bucket !== undefined && headers["Idempotency-Key"];
+  return isKeyed && !isOverwrite && !isStrong ? { buckets: [bucket] } : undefined;
+}
+var READ_ADVICE = "; the write may have been applied, so read before you repeat it";
+function unrecognisedError(error) {
+  return new RequestError("write-indeterminate", `${error.message}; a cache recognises no repeat${READ_ADVICE}`, { requestId: error.requestId, retry: "no", cause: error });
+}
+
 // src/client/transport/transport.ts
 var TIMEOUT_MS_DEFAULT = 1e4;
 var RETRIES_DEFAULT = 3;
@@ -4897,6 +4972,7 @@ class Transport {
   constructor(options) {
     this.options = options;
     this.attempts = new Attempts(options);
+    this.recognition = new Recognition(options.platform, this.run.bind(this));
     this.#outages = outagesOf(options.platform);
     this.#budget = new RetryBudget(options.platform.nowMs());
   }
@@ -5055,13 +5131,27 @@ class Transport {
       running.overloadCount++;
     if (next.countsAs === "wait")
       running.waitCount++;
-    if (error.retry === "safe-with-idempotency-key")
-      running.isUncertain = call.isWrite;
+    if (error.retry === "safe-with-idempotency-key" && call.isWrite && !running.isUncertain) {
+      running.isUncertain = true;
+      await this.#expectRecognised(running, error);
+    }
     if (running.isUncertain)
-      await running.request.onUncertain?.(error, running);
+      running.request.onUncertain?.(error);
     if (next.pauseMs > 0)
       await sleep(platform, next.pauseMs, call.signal);
     clock.spentMs += next.pauseMs;
+  }
+  async #expectRecognised(running, error) {
+    const { request, call, clock, deadlineMs } = running;
+    const changes = changesOf(request);
+    const startMs = this.options.platform.nowMs();
+    if (!changes || isTooLate(running, startMs))
+      return;
+    const timeoutMs = Math.min((deadlineMs - clock.spentMs) / 2, TIMEOUT_MS_DEFAULT);
+    const holds = await this.recognition.holdsFor(changes, { timeoutMs, signal: call.signal });
+    clock.spentMs += this.options.platform.nowMs() - startMs;
+    if (!holds)
+      throw holds === false ? unrecognisedError(error) : error;
   }
   #noteOutage(running, { url }, { code, requestId }) {
     const name = code === "unavailable" && requestId !== "" ? replicasOf(url) : url;

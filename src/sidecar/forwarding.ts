@@ -11,9 +11,10 @@ import { EMPTY_BYTES, utf8Text } from "../base/bytes.ts";
 import { HutchError } from "../base/errors.ts";
 import { UPLOAD_SILENT_MS } from "../client/operations/upload.ts";
 import { mayMove } from "../client/transport/moving-writes.ts";
+import { READ_ADVICE } from "../client/transport/recognition.ts";
 import type { TransportCall } from "../client/transport/running-call.ts";
 import { RequestError } from "../client/values/errors.ts";
-import { type TimeLeft, type WireRequest, isOutgoing, problemOf } from "../client/wire/wire.ts";
+import { type Changes, type WireRequest, isOutgoing, problemOf } from "../client/wire/wire.ts";
 import { FinalUncertainty, type NodeAnswer, answerOf } from "./answers.ts";
 import { withUnknownOutcomes } from "./batch-results.ts";
 import {
@@ -25,33 +26,26 @@ import {
 } from "./effects.ts";
 import type { Incoming } from "./incoming.ts";
 import type { CallersRequest, Nodes } from "./nodes.ts";
-import type { Recognition } from "./recognition.ts";
 
 /** Bun repeats these methods by itself when a kept connection breaks. */
 const RESENT: readonly string[] = ["GET", "HEAD", "OPTIONS", "PUT", "DELETE"];
 /** By default, a node refuses a longer timeout. */
 const TIMEOUT_MS_MAX = 60_000;
 
-export interface Route {
-  readonly nodes: Nodes;
-  readonly recognition: Recognition;
-}
-
 export class Forwarding {
-  readonly #route: Route;
+  readonly #nodes: Nodes;
   readonly #incoming: Incoming;
   readonly #effect: Effect;
   readonly #body: WireRequest["body"];
   readonly #bucket: string | undefined;
   readonly #hasOwnKey: boolean;
   #isUncertain = false;
-  #isInCache = false;
   /** The last problem that was a response, and the error that stands for it. */
   #refusal: readonly [NodeAnswer, RequestError] | undefined;
 
-  constructor(route: Route, incoming: Incoming, effect: Effect, body?: WireRequest["body"]) {
+  constructor(nodes: Nodes, incoming: Incoming, effect: Effect, body?: WireRequest["body"]) {
     const takesKey = effect === "overwrite" || effect === "change";
-    this.#route = route;
+    this.#nodes = nodes;
     this.#incoming = incoming;
     this.#effect = effect;
     this.#body = body;
@@ -62,7 +56,8 @@ export class Forwarding {
   /** @param allowedMs replaces the caller's staleness bound */
   run(allowedMs?: number): Promise<NodeAnswer> {
     const [incoming, body, effect] = [this.#incoming, this.#body, this.#effect];
-    const { nodes, recognition } = this.#route;
+    const nodes = this.#nodes;
+    const { recognition } = nodes.transport;
     const { method, head, named } = incoming;
     const headers = incoming.passedHeaders();
     if (allowedMs !== undefined) headers["x-max-staleness"] = `${allowedMs}ms`;
@@ -87,7 +82,8 @@ export class Forwarding {
         if (mayHaveBeenResent) delete (init.headers as Record<string, string>)["X-Attempt"];
         mayHaveBeenResent ||= !isAlone && RESENT.includes(method);
       },
-      onUncertain: (error, running) => this.#beforeRepeat(error, running),
+      changes: () => this.#changes(),
+      onUncertain: (error) => this.#beforeRepeat(error),
     };
     const isWrite = effect !== "read";
     const call: TransportCall = {
@@ -121,7 +117,7 @@ export class Forwarding {
   /** Throws the problems that another attempt may overcome, and those that must not hide an unknown outcome. */
   #read(response: Response): NodeAnswer | Promise<NodeAnswer> {
     const { status, headers } = response;
-    if (this.#bucket !== undefined) this.#route.recognition.note(this.#bucket, headers);
+    if (this.#bucket !== undefined) this.#nodes.transport.recognition.note(this.#bucket, headers);
     const isPassing = status >= 500 || status === 408 || status === 429;
     if (isPassing || (this.#isUncertain && status >= 400)) return this.#refuse(response);
     const isBatch = this.#effect === "change" && this.#bucket === undefined && status === 200;
@@ -154,28 +150,20 @@ export class Forwarding {
     throw error;
   }
 
-  /** Rejects unless another attempt may follow one with an unknown outcome. */
-  async #beforeRepeat(error: RequestError, { clock, deadlineMs }: TimeLeft): Promise<void> {
+  /** Throws for a request that is never repeated. The transport decides about a change. */
+  #beforeRepeat(error: RequestError): void {
     if (this.#effect === "other") throw error;
-    if (this.#effect === "change" && !this.#isUncertain) {
-      const { nowMs } = this.#route.nodes.transport.options.platform;
-      const startMs = nowMs();
-      const isRecognised = await this.#isRecognised((deadlineMs - clock.spentMs) / 2);
-      clock.spentMs += nowMs() - startMs;
-      this.#isInCache = isRecognised === false;
-      if (!isRecognised) throw error;
-    }
     // If a second touch finds no key, that is the result of the first one too.
     this.#isUncertain = this.#effect !== "touch";
   }
 
-  /** `undefined` if that cannot be found out. */
-  async #isRecognised(timeoutMs: number): Promise<boolean | undefined> {
+  #changes(): Changes | undefined {
+    if (this.#effect !== "change") return undefined;
     const buckets =
       this.#bucket === undefined
         ? operationsOf(this.#body)?.flatMap(({ op, bucket }) => (op === "get" ? [] : [bucket]))
         : [this.#bucket];
-    return buckets && this.#route.recognition.holdsFor(buckets, this.#incoming, timeoutMs);
+    return { buckets, authorization: this.#incoming.head.authorization ?? "" };
   }
 
   #afterFailure(thrown: unknown): NodeAnswer {
@@ -190,14 +178,13 @@ export class Forwarding {
     if (isOfNode && !(isUnknown && this.#hasOwnKey)) return answer!;
     if (!isUnknown) throw ownRefusal(thrown);
     const { message } = thrown;
+    const isInCache = message.endsWith(READ_ADVICE);
     const mayRepeat =
       this.#effect === "other"
         ? isRepeatedByCaller(this.#incoming)
-        : !this.#hasOwnKey && !this.#isInCache;
+        : !this.#hasOwnKey && !isInCache;
     if (mayRepeat) throw new HutchError("write-indeterminate", message);
-    throw new FinalUncertainty(
-      `${message}; the write may have been applied, so read before you repeat it`,
-    );
+    throw new FinalUncertainty(isInCache ? message : message + READ_ADVICE);
   }
 }
 

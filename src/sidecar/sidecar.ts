@@ -14,12 +14,11 @@ import { causeFields, restCodeOf } from "../http/text/problem.ts";
 import { type NodeAnswer, ownHeaders, ownProblem, responseOf } from "./answers.ts";
 import { bodyOf, keptBytesOf } from "./bodies.ts";
 import { type Effect, effectOf } from "./effects.ts";
-import { Forwarding, type Route, namedNodeOf } from "./forwarding.ts";
+import { Forwarding, namedNodeOf } from "./forwarding.ts";
 import { HotKeys } from "./hot-keys.ts";
 import { Incoming } from "./incoming.ts";
 import { KEPT_BYTES_MAX, REQUESTS_MAX, STREAMS_MAX } from "./limits.ts";
 import { Nodes, type NodesOptions } from "./nodes.ts";
-import { Recognition } from "./recognition.ts";
 import { SidecarMetrics } from "./sidecar-metrics.ts";
 import { Streams } from "./streams.ts";
 
@@ -37,7 +36,7 @@ export class Sidecar {
   readonly #options: SidecarOptions;
   readonly #guard: Guard;
   readonly #cors: Cors | undefined;
-  readonly #route: Route;
+  readonly #nodes: Nodes;
   readonly #hotKeys: HotKeys;
   readonly #streams = new Streams();
   readonly #metrics: SidecarMetrics;
@@ -51,12 +50,12 @@ export class Sidecar {
     this.#options = options;
     this.#guard = new Guard(hosts, origins);
     this.#cors = origins.length > 0 ? new Cors(origins) : undefined;
-    this.#route = { nodes, recognition: new Recognition(nodes.transport) };
+    this.#nodes = nodes;
     this.#hotKeys = new HotKeys(platform, async (incoming, allowedMs) => {
       this.#admit(incoming, 0);
       this.#requestCount++;
       try {
-        return await new Forwarding(this.#route, incoming, "read").run(allowedMs);
+        return await new Forwarding(this.#nodes, incoming, "read").run(allowedMs);
       } finally {
         this.#requestCount--;
       }
@@ -72,7 +71,7 @@ export class Sidecar {
 
   /** Begins to follow the ring. Requests are served without it too. */
   start(): void {
-    void this.#route.nodes.follow(this.#stopping.signal);
+    void this.#nodes.follow(this.#stopping.signal);
   }
 
   /** Ends the watches and the work in the background. Other requests go on. */
@@ -138,7 +137,7 @@ export class Sidecar {
         new HutchError("shutting-down", "Cannot serve: the sidecar is stopping"),
       );
     try {
-      const answer = await this.#route.nodes.ready(incoming.target);
+      const answer = await this.#nodes.ready(incoming.target);
       return Response.json(answer, { headers: this.#headers() });
     } catch (thrown) {
       const detail = `Cannot find a node that is ready: ${messageOf(thrown)}`;
@@ -160,12 +159,8 @@ export class Sidecar {
       const body =
         bytes === 0
           ? undefined
-          : await bodyOf(
-              incoming,
-              this.#route.nodes.transport.options.platform,
-              effect !== "other",
-            );
-      const answer = await new Forwarding(this.#route, incoming, effect, body).run();
+          : await bodyOf(incoming, this.#nodes.transport.options.platform, effect !== "other");
+      const answer = await new Forwarding(this.#nodes, incoming, effect, body).run();
       // The caller must not send its next request on a connection that is about to end.
       if (this.#stopping.signal.aborted) answer.headers.set("Connection", "close");
       return responseOf(
@@ -177,7 +172,8 @@ export class Sidecar {
       this.#requestCount--;
       this.#keptBytes -= bytes;
       if (effect !== "read") this.#hotKeys.written(incoming.named?.place);
-      if (effect === "other" && CHANGES_BUCKET.test(incoming.path)) this.#route.recognition.clear();
+      if (effect === "other" && CHANGES_BUCKET.test(incoming.path))
+        this.#nodes.transport.recognition.clear();
     }
   }
 

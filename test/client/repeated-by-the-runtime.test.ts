@@ -51,7 +51,8 @@ test("a failed write of a batch is not called safe after an attempt without a re
   const refusal = () =>
     Response.json({ results: [{ status: 503, problem }] }, { headers: { "X-Node": "n1" } });
   const cut = () => Promise.reject(new TypeError("the connection broke"));
-  const answers = [refusal, cut, refusal];
+  const emptyImport = () => Response.json({ imported: 0 }, { headers: { "X-Node": "n1" } });
+  const answers = [refusal, cut, emptyImport, refusal];
   const client = new HutchClient({ urls: ["http://n1"], fetch: async () => answers.shift()!() });
   for (const retry of ["safe", "safe-with-idempotency-key"])
     expect(await client.bucket("demo").batch([{ op: "delete", key: "k" }])).toMatchObject([
@@ -68,5 +69,6 @@ test("only the first attempt of an increment says that it is the first, and not 
   const bucket = new HutchClient({ urls: ["http://n1"], fetch }).bucket("demo");
   await bucket.patch("k", { increment: 1 });
   await bucket.patch("k", { increment: 1 }, { idempotencyKey: "own" });
-  expect(marks).toEqual(["first", undefined, undefined]);
+  // The second request asks for the kind of the bucket.
+  expect(marks).toEqual(["first", undefined, undefined, undefined]);
 });

@@ -173,3 +173,71 @@ test("a call that takes no idempotencyKey is not told to pass one", async () => 
   for (const { message } of await world.run(Promise.all(calls.map(errorOf))))
     expect(message).toEndWith("(connection reset)");
 });
+
+describe("after a lost response", () => {
+  const CACHE = { cache: { bytesMax: 1 << 20 } };
+  const CHANGES: Record<string, Call> = {
+    patch: CALLS.patch,
+    batch: CALLS.batch,
+    "conditional put": CALLS.put,
+    update: (bucket) => bucket.update("k", (now = 0) => Number(now) + 1),
+    "put with a context": (bucket) => bucket.get("k").then(() => bucket.put("k", 1)),
+  };
+
+  /** The responses to the next `line.lossCount` writes are lost. */
+  async function losing(properties: object, options: object = {}) {
+    const line = { lossCount: 1, writeCount: 0, questionCount: 0, skippedMs: 0 };
+    const name = `b${nameCount++}`;
+    const direct = new HutchClient({ urls: [NODE_URL], fetch: node.send });
+    await direct.ensure({ [name]: properties });
+    const fetch: Send = async (url, init) => {
+      const response = await node.send(url, init);
+      const isQuestion = url.includes("/v1/import/");
+      if (isQuestion) line.questionCount++;
+      if (isQuestion || init.method === "GET") return response;
+      line.writeCount++;
+      return line.lossCount-- > 0 ? cut() : response;
+    };
+    const platform = { random: () => 0, nowMs: () => performance.now() + line.skippedMs };
+    const client = new HutchClient({ urls: [NODE_URL], fetch, platform, ...options });
+    return { line, name, direct, bucket: client.bucket<number>(name) };
+  }
+
+  test.each(Object.keys(CHANGES))("a %s is not repeated in a cache", async (name) => {
+    const { line, bucket } = await losing(CACHE);
+    const { code, retry, message } = await errorOf(CHANGES[name](bucket));
+    expect([code, retry]).toEqual(["write-indeterminate", "no"]);
+    expect(message).not.toContain(REPEAT_ADVICE);
+    expect([line.writeCount, await bucket.get("k")]).toEqual([1, 1]);
+  });
+
+  test("a plain put is repeated in a cache, without a question", async () => {
+    const { line, bucket } = await losing(CACHE);
+    await bucket.put("k", 1);
+    expect([line.writeCount, line.questionCount]).toEqual([2, 0]);
+  });
+
+  describe.each([{}, { strong: true }])("in a bucket with %j", (properties) => {
+    test.each(Object.keys(CHANGES))("a %s is repeated, and applied once", async (name) => {
+      const { line, bucket } = await losing(properties, { concurrency: 1 });
+      await CHANGES[name](bucket);
+      expect([line.writeCount, await bucket.get("k")]).toEqual([2, 1]);
+    });
+  });
+
+  test("a write on a disk spares the question, until its bucket may have become a cache", async () => {
+    const { line, name, direct, bucket } = await losing({});
+    await bucket.delete("k");
+    line.lossCount = 1;
+    expect([await bucket.patch("k", ONE), line.questionCount]).toEqual([1, 0]);
+    await bucket.delete("k");
+    await node.send(`${NODE_URL}/v1/buckets/${name}`, {
+      method: "PUT",
+      headers: { "Content-Type": "application/json" },
+      body: JSON.stringify(CACHE),
+    });
+    Object.assign(line, { lossCount: 1, skippedMs: 10_000 });
+    expect((await errorOf(bucket.patch("k", ONE))).retry).toBe("no");
+    expect(await direct.bucket(name).get("k")).toBe(1);
+  });
+});

@@ -97,7 +97,8 @@ describe.each(["ordinary", "strong", "cache"])("in the bucket %s", (name) => {
       await handle().delete(key);
       return "a";
     });
-    expect(await outcomeOf(key, [updating])).toEqual([["done"], ["a"]]);
+    await updating;
+    expect(await handle().getEntry(key)).toMatchObject({ kind: "value", value: "a" });
   });
 
   describe.each(WRITES)("%s", (_, write, value) => {

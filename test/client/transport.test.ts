@@ -148,15 +148,24 @@ describe("retries", () => {
   });
 
   test("an unknown outcome stays one, whatever a later attempt is told", async () => {
-    const { world, bucket } = clientOf((_, count) =>
-      count === 1 ? cut() : problem(412, "precondition-failed", "no"),
-    );
+    const { world, bucket } = clientOf(({ method }, count) => {
+      if (method === "POST") return reply(200, '{"imported":0}');
+      return count === 1 ? cut() : problem(412, "precondition-failed", "no");
+    });
     const error = await errorOf(world.run(bucket.put("k", "v", { ifMatch: '"1"' })));
     expect(error).toMatchObject({
       code: "write-indeterminate",
       retry: "safe-with-idempotency-key",
     });
     expect(error.cause).toMatchObject({ code: "precondition-failed" });
+  });
+
+  test("an increment is not repeated while no node tells the kind of its bucket", async () => {
+    const { world, bucket } = clientOf(({ method }) => (method === "POST" ? never() : cut()));
+    const error = await errorOf(world.run(bucket.patch("k", { increment: 1 })));
+    expect(error.retry).toBe("safe-with-idempotency-key");
+    expect(world.sent.filter(({ method }) => method === "PATCH")).toHaveLength(1);
+    expect(world.nowMs).toBeLessThanOrEqual(5000);
   });
 
   test("a connection that never was leaves nothing unknown", async () => {

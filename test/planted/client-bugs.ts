@@ -147,6 +147,18 @@ export const CLIENT: readonly PlantedBug[] = [
     ["client/shared-handle.test.ts", "an update of a new key replaces a tombstone"],
     ["cluster/local/replica/write-decision", "yieldsToCondition(given, request)", "false"],
   ),
+  bugOfTest(
+    "increment-repeated-in-cache",
+    "The client repeats an increment whose response was lost, and a cache counts it twice.",
+    ["client/repeated-calls.test.ts", "is not repeated in a cache"],
+    ["client/transport/transport", "if (!holds) throw", "if (holds === undefined) throw"],
+  ),
+  bugOfTest(
+    "question-without-token",
+    "The sidecar asks about a bucket without its caller's token, and so repeats no increment.",
+    ["sidecar/failover.test.ts", "a token that may only write"],
+    ["client/transport/recognition", "Authorization: authorization,", ""],
+  ),
   raceBug(
     "collection-is-a-writer",
     "A handle cannot write a strong key whose tombstone was collected.",

@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { BATCH_TYPE } from "../../src/base/encoding/batch-groups.ts";
 import { HutchClient } from "../../src/client/index.ts";
 import { BODY_BYTES_MAX } from "../../src/sidecar/limits.ts";
+import { bearer, closedNode, entry, tokenOf } from "../attacks/closed-node.ts";
 import {
   MockCluster,
   NEVER,
@@ -315,4 +316,47 @@ test("a long body goes to another node only while the sidecar has all that was s
   expect(cluster.seen.map(({ headers }) => Number(headers["content-length"]))).toEqual(
     Array(3).fill(body.length),
   );
+});
+
+test("a token that may only write keeps its retries, except in a cache", async () => {
+  const kinds = { plain: {}, strong: { strong: true }, cache: { cache: { bytesMax: 1 << 20 } } };
+  const scopes = Object.keys(kinds).map((bucket) => ({ bucket, prefix: "k" }));
+  const closed = await closedNode([
+    entry("admin", ["admin", "read", "write"]),
+    entry("writer", ["write"], { scopes }),
+  ]);
+  // A proxy before the node loses the first response to each increment.
+  const cluster = new MockCluster(1);
+  const lostPaths = new Set<string>();
+  cluster.answer = async (proxy, request) => {
+    const { method, headers } = request;
+    const { pathname, search } = new URL(request.url);
+    headers.delete("host");
+    const body = method === "GET" ? null : await request.bytes();
+    const response = await fetch(closed.node.url + pathname + search, { method, headers, body });
+    if (method !== "PATCH" || lostPaths.has(pathname)) return response;
+    lostPaths.add(pathname);
+    return proxy.unknownOutcome();
+  };
+  try {
+    const admin = new HutchClient({ urls: [closed.node.url], token: tokenOf("admin") });
+    await admin.ensure(kinds);
+    const client = new HutchClient({ urls: cluster.urls, token: tokenOf("writer") });
+    const side = startSidecar(cluster.urls);
+    const headers = { ...bearer("writer"), "Content-Type": "application/json" };
+    for (const name of Object.keys(kinds)) {
+      const calling = client.bucket(name).patch("k-client", { increment: 1 });
+      const retry = await calling.then(
+        () => "done",
+        (error) => error.retry,
+      );
+      const { ok } = await side.call(`/v1/kv/${name}/k-sidecar`, { ...PATCH, headers });
+      const counts = ["k-client", "k-sidecar"].map((key) => admin.bucket(name).get(key));
+      expect([name, retry, ok, await Promise.all(counts)]).toEqual(
+        name === "cache" ? [name, "no", false, [1, 1]] : [name, "done", true, [1, 1]],
+      );
+    }
+  } finally {
+    await closed.close();
+  }
 });

@@ -2,6 +2,7 @@
 import { afterEach } from "bun:test";
 import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-server.ts";
 import { sidecarPlatform } from "../../src/cli/sidecar/run-sidecar.ts";
+import { QUESTION_KEY } from "../../src/client/transport/recognition.ts";
 import { loggerTo } from "../../src/ports/logger.ts";
 import { Sidecar, type SidecarOptions } from "../../src/sidecar/sidecar.ts";
 import { until } from "../harness/until.ts";
@@ -127,11 +128,21 @@ export class MockCluster {
     };
     this.all.push(seen);
     if (BACKGROUND.test(pathname)) return this.#background(node, pathname, seen);
+    if (seen.headers["idempotency-key"] === QUESTION_KEY) return this.#kindOf(node, pathname);
     if (pathname === "/v1/buckets/secret") return node.problem(403, "forbidden", "no");
     if (request.method === "GET" && pathname.startsWith("/v1/buckets/"))
       return node.respond(JSON.stringify({ cache: pathname.endsWith("/cache"), links: [] }));
     this.seen.push(seen);
     return (await this.handler(seen, node)) ?? node.respond("ok");
+  }
+
+  #kindOf(node: MockNode, path: string): Response {
+    if (path.endsWith("/secret")) return node.problem(403, "forbidden", "no");
+    return node.respond(
+      "{}",
+      200,
+      path.endsWith("/cache") ? { "X-Ignored": "idempotency-key" } : {},
+    );
   }
 
   #background(node: MockNode, path: string, { headers }: Seen): Response {

@@ -10,7 +10,7 @@
 import type { Client } from "../../client/client.ts";
 import { RETRY_MS_MAX } from "../../client/transport/transport.ts";
 import { RequestError } from "../../client/values/errors.ts";
-import { readJson } from "../../client/wire/readings.ts";
+import { takesIdempotencyKey } from "../../client/transport/recognition.ts";
 import type { Row } from "../../records/row.ts";
 import { TypingMistake } from "../console/terminal.ts";
 import type { PageAnswer } from "../../backup/transfer/page.ts";
@@ -92,10 +92,7 @@ export class IncrementSender {
     // A cache ignores the key, which an empty import shows.
     this.#recognisesKeys ??= await client.exchange(
       importRequest(this.#bucket, this.#mode, [], { idempotencyKey }),
-      async (response) => {
-        await readJson(response);
-        return !response.headers.get("X-Ignored")?.includes("idempotency-key");
-      },
+      takesIdempotencyKey,
     );
     const untilMs = this.#recognisesKeys ? Date.now() + RETRY_MS_MAX : 0;
     return { idempotencyKey, firstRecord: lines[0]!.record, untilMs };

@@ -4,7 +4,6 @@
  */
 
 import type { Loaded, Recent, RecentReads } from "../../base/collections/recent-reads.ts";
-import { RecentMap } from "../values/recent-map.ts";
 import { type WatchLine, watchLines } from "./watching.ts";
 import { type Turn, WriteOrder } from "../transport/write-order.ts";
 import { countWatch } from "../transport/fetch-room.ts";
@@ -30,11 +29,8 @@ import {
   keyPath,
   touchRequest,
 } from "../wire/wire.ts";
-import { isDurable, mayMove } from "../transport/moving-writes.ts";
+import { mayMove } from "../transport/moving-writes.ts";
 import { groupOf } from "../transport/key-partition.ts";
-
-/** A strong key that has moved to other nodes knows the idempotency keys of so many writes (docs/strong.md). */
-const STRONG_RETRIES_MIN = 8;
 
 /** A key that the client has not written since its running calls of `getOrSet` began. */
 export interface Unwritten {
@@ -83,8 +79,6 @@ export type Read<Answer> = (response: Response) => Promise<Answer>;
 
 export class Calls {
   readonly #options: CallsOptions;
-  /** The buckets that have stored a write on disk. Unlike a cache, they recognise the retries of so many writes. */
-  readonly #durableBuckets: RecentMap<number>;
   declare readonly order: WriteOrder;
   /** By `bucket/key`. A write removes its key. */
   declare readonly unwritten: Map<string, Unwritten>;
@@ -92,7 +86,6 @@ export class Calls {
   /** @param origin whose state this copy shares */
   constructor(options: CallsOptions, origin?: Calls) {
     this.#options = options;
-    this.#durableBuckets = origin ? origin.#durableBuckets : new RecentMap();
     this.order = origin?.order ?? new WriteOrder(this.platform, IS_WORKERD);
     this.unwritten = origin?.unwritten ?? new Map();
   }
@@ -122,7 +115,7 @@ export class Calls {
   chainLengthMax(bucket: string): number {
     const { isCoalescing, retries, pool } = this.transport.options;
     const mayChain = isCoalescing && retries > 0 && !this.#options.session && pool.takesBatches;
-    return (mayChain && this.#durableBuckets.get(bucket)) || 0;
+    return mayChain ? this.transport.recognition.writesMax(bucket) : 0;
   }
 
   /**
@@ -276,7 +269,7 @@ export class Calls {
     };
     if (!isWrite) return transport.run(levelled, call, read);
     const readNoting = (response: Response): Promise<Answer> => {
-      this.#noteDurability(bucket, response.headers);
+      transport.recognition.note(bucket, response.headers);
       return read(response);
     };
     return transport
@@ -292,15 +285,8 @@ export class Calls {
 
   #mayMove(bucket: string, { method, headers = {}, body }: WireRequest): boolean {
     const isPlain = method !== "PATCH" && !headers["If-Match"] && !headers["If-None-Match"];
-    return mayMove(body, headers["X-Consistency"], isPlain && !!this.#durableBuckets.get(bucket));
-  }
-
-  #noteDurability(bucket: string, headers: Headers): void {
-    const [buckets, acks] = [this.#durableBuckets, headers.get("X-Acks")];
-    if (acks === null) return;
-    const count = headers.has("X-Fencing-Token") ? STRONG_RETRIES_MIN : Infinity;
-    if (isDurable(acks)) buckets.set(bucket, count);
-    else buckets.delete(bucket);
+    const isDurable = this.transport.recognition.writesMax(bucket) > 0;
+    return mayMove(body, headers["X-Consistency"], isPlain && isDurable);
   }
 
   /** A request that is not about one key. */

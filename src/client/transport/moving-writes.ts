@@ -5,11 +5,6 @@ import { type WireRequest, isOutgoing } from "../wire/wire.ts";
 /** On a slow link, a longer body delays the probe of its node too, so it does not move early. */
 const MOVED_BYTES_MAX = 64 * 1024;
 
-/** Whether `X-Acks` says that a write is on a disk. Unlike a cache, its bucket then recognises retries. */
-export function isDurable(acks: string): boolean {
-  return /durable=[1-9]/.test(acks);
-}
-
 /**
  * Two concurrent attempts are harmless in a strong bucket, and for a plain PUT or DELETE of an ordinary one.
  *

@@ -6,7 +6,8 @@
  *           -> problem, or no response   `retry-policy.ts` decides whether another attempt follows, and when
  *
  * - Retrying is safe: reads change nothing, writes carry an `Idempotency-Key`, under which all
- *   attempts are one write. Nodes forget that key, so no retry begins after `RETRY_MS_MAX`.
+ *   attempts are one write. Nodes forget that key, so no retry begins after `RETRY_MS_MAX`. A cache
+ *   ignores it, so only an overwrite is repeated there (`recognition.ts`).
  * - Retries have a budget (`retry-budget.ts`): a cluster in trouble is not given several times its
  *   load.
  * - One deadline covers all. An attempt gets half of what is left, the last one all of it, so that
@@ -45,6 +46,7 @@ import {
 } from "./running-call.ts";
 import { SHORT_BODY_BYTES } from "../wire/long-body.ts";
 import { type WireRequest, isOutgoing } from "../wire/wire.ts";
+import { Recognition, changesOf, unrecognisedError } from "./recognition.ts";
 import { RetryBudget } from "./retry-budget.ts";
 
 export const TIMEOUT_MS_DEFAULT: number = 10_000;
@@ -75,6 +77,7 @@ const UPLOAD_STEP_MS = 50;
 export class Transport {
   declare readonly options: TransportOptions;
   declare readonly attempts: Attempts;
+  declare readonly recognition: Recognition;
   readonly #budget: RetryBudget;
   readonly #outages: Outages;
   /** The latest `movedMs` of all queues. The request that holds a session's lane may wait in any of them. */
@@ -83,6 +86,7 @@ export class Transport {
   constructor(options: TransportOptions) {
     this.options = options;
     this.attempts = new Attempts(options);
+    this.recognition = new Recognition(options.platform, this.run.bind(this));
     this.#outages = outagesOf(options.platform);
     this.#budget = new RetryBudget(options.platform.nowMs());
   }
@@ -266,10 +270,25 @@ export class Transport {
     running.failedCount++;
     if (next.countsAs === "overload") running.overloadCount++;
     if (next.countsAs === "wait") running.waitCount++;
-    if (error.retry === "safe-with-idempotency-key") running.isUncertain = call.isWrite;
-    if (running.isUncertain) await running.request.onUncertain?.(error, running);
+    if (error.retry === "safe-with-idempotency-key" && call.isWrite && !running.isUncertain) {
+      running.isUncertain = true;
+      await this.#expectRecognised(running, error);
+    }
+    if (running.isUncertain) running.request.onUncertain?.(error);
     if (next.pauseMs > 0) await sleep(platform, next.pauseMs, call.signal);
     clock.spentMs += next.pauseMs;
+  }
+
+  /** Throws if a repeat may apply the write twice. The question takes at most half of the time that is left. */
+  async #expectRecognised(running: Running, error: RequestError): Promise<void> {
+    const { request, call, clock, deadlineMs } = running;
+    const changes = changesOf(request);
+    const startMs = this.options.platform.nowMs();
+    if (!changes || isTooLate(running, startMs)) return;
+    const timeoutMs = Math.min((deadlineMs - clock.spentMs) / 2, TIMEOUT_MS_DEFAULT);
+    const holds = await this.recognition.holdsFor(changes, { timeoutMs, signal: call.signal });
+    clock.spentMs += this.options.platform.nowMs() - startMs;
+    if (!holds) throw holds === false ? unrecognisedError(error) : error;
   }
 
   #noteOutage(running: Running, { url }: PoolNode, { code, requestId }: RequestError): void {

@@ -1,6 +1,7 @@
 import { Attempts, type Reader } from "./attempts.js";
 import { type TransportCall, type TransportOptions } from "./running-call.js";
 import { type WireRequest } from "../wire/wire.js";
+import { Recognition } from "./recognition.js";
 export declare const TIMEOUT_MS_DEFAULT: number;
 export declare const RETRIES_DEFAULT: number;
 /** The default limit on the reads, and on the writes, that are in flight to one node ... */
@@ -11,6 +12,7 @@ export declare class Transport {
 	#private;
 	readonly options: TransportOptions;
 	readonly attempts: Attempts;
+	readonly recognition: Recognition;
 	constructor(options: TransportOptions);
 	/**
 	* Retries until there is a response, and reads it.

@@ -20,12 +20,12 @@ export interface OutgoingBody {
 	/** When the last piece of it was taken, by `Platform.nowMs`. */
 	readonly movedMs: number;
 }
-/** The time of a call. Whoever delays the call adds to `spentMs`. */
-export interface TimeLeft {
-	readonly clock: {
-		spentMs: number;
-	};
-	readonly deadlineMs: number;
+/** The writes of a request that must not be applied twice. */
+export interface Changes {
+	/** As the caller has named them; `undefined` if they cannot be found out. */
+	readonly buckets: readonly unknown[] | undefined;
+	/** The header with which to ask about them. Default: the transport's token. */
+	readonly authorization?: string | undefined;
 }
 export interface WireRequest {
 	readonly method: "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -43,8 +43,10 @@ export interface WireRequest {
 	readonly sentMs?: number | undefined;
 	/** It is not retried. */
 	readonly isOnce?: boolean;
-	/** Is called before a retry that follows an attempt with an unknown outcome. If it rejects, so does the call. */
-	readonly onUncertain?: (error: RequestError, time: TimeLeft) => Promise<void> | undefined;
+	/** For a request whose `headers` do not show them. */
+	readonly changes?: () => Changes | undefined;
+	/** Is called before a retry that follows an attempt with an unknown outcome. If it throws, so does the call. */
+	readonly onUncertain?: (error: RequestError) => void;
 	/** Completes the request of each attempt, unchecked. */
 	readonly onInit?: (init: RequestInit) => void;
 }
