@@ -10,7 +10,7 @@
  * - Each new part gets its own dot, with consecutive counters.
  * - A memo records the totals of removed counter parts (`memos.ts`). Every change stores its newest dot, if necessary
  *   as an empty memo, so a replica that knows this dot also knows the removals.
- * - A field that has only initial parts (`initial-parts.ts`) may become a register, and its empty list a set.
+ * - A field that has only initial parts (`initial-parts.ts`) may become a register, and its list a set.
  * - The next change drops tombstones, expired values, and parts whose type differs from the visible one.
  */
 import { assert } from "../base/assert.ts";
@@ -19,12 +19,20 @@ import type { Actor } from "./actor.ts";
 import { type CausalContext, covers } from "./causal-context.ts";
 import type { Change, ChangeStep } from "./change.ts";
 import { isDead } from "./distinct.ts";
-import { expiryOf, shownParts } from "./fold.ts";
+import { countOf, expiryOf, isList, membersIn, shownParts } from "./fold.ts";
 import { isInitial } from "./initial-parts.ts";
 import { countWithRuns } from "./member-runs.ts";
 import { SettledTotals, type Settlement, forgetSettled, joinMemos } from "./memos.ts";
-import { type Memo, type Part, WHOLE_KEY, encodeMemo, encodePart } from "./parts.ts";
-import { type Payload, plainValue } from "./payload.ts";
+import {
+  type CountPart,
+  LIST_MARK,
+  type Memo,
+  type Part,
+  WHOLE_KEY,
+  encodeMemo,
+  encodePart,
+} from "./parts.ts";
+import { type Payload, plainValue, tombstone } from "./payload.ts";
 import { type Pieces, type PlacedPart, piecesOf } from "./pieces.ts";
 import type { Record } from "./record.ts";
 import type { Entry } from "./siblings.ts";
@@ -52,8 +60,6 @@ export interface ChangeSetting extends Settlement {
   readonly newKeyExpiresAtMs: number;
   /** The key lives at least until this time, in Unix ms; 0 leaves the expiry unchanged. */
   readonly extendedToMs: number;
-  /** A replacement removes the expiry. */
-  readonly neverExpires?: boolean;
 }
 
 /** Throws `wrong-type`, and `value-too-large` beyond `PARTS_MAX` and 2^53. */
@@ -82,7 +88,7 @@ function namesIn(change: Change): Names {
     const named = names.get(step.field) ?? new Set<string>();
     if (named === "all") continue;
     names.set(step.field, step.word === "delete" || step.word === "set" ? "all" : named);
-    if (step.word === "add" || step.word === "remove") named.add(step.json);
+    if (step.word === "add" || step.word === "remove") named.add(step.json).add(LIST_MARK);
   }
   return names;
 }
@@ -155,6 +161,7 @@ class Draft {
     const { word, field } = step;
     assert(word !== "replace", "a replacement has no draft");
     this.#dropUnfitInitial(step);
+    if (word === "add" || word === "remove") this.#turnIntoSet(field);
     switch (word) {
       case "delete":
         if (this.#isWhole === true) throw wrongType(HAS_NO_FIELDS);
@@ -190,13 +197,27 @@ class Draft {
     this.#fields.delete(field);
   }
 
+  /** Takes the mark of a list, whatever the writer's context. Throws if a set would lose some of its members. */
+  #turnIntoSet(field: string): void {
+    const own = this.#fields.get(field);
+    const marks = own?.type === "member" ? own.slots.get(LIST_MARK) : undefined;
+    if (own === undefined || marks === undefined) return;
+    const parts = [
+      ...this.#others.filter(({ part }) => part.field === field),
+      ...own.slots.values().flatMap(({ placed }) => placed),
+    ];
+    const members = isList(parts) ? membersIn(parts) : [];
+    if (new Set(members).size < members.length) throw wrongType(`${nameOf(field)} ${HAS_REPEATS}`);
+    for (const mark of marks.placed) this.#take(mark);
+    own.slots.delete(LIST_MARK);
+    if (own.slots.size === 0 && !own.hasOthers) this.#fields.delete(field);
+  }
+
   /** A key is either a single counter or set, or a map of fields, and each field has one type. */
   #expectKind(field: string, type: Part["type"]): void {
     const found = this.#fields.get(field)?.type;
     if (found !== undefined && found !== type)
-      throw wrongType(
-        `${field === WHOLE_KEY ? "it" : JSON.stringify(field)} is ${KINDS[found]}, not ${KINDS[type]}`,
-      );
+      throw wrongType(`${nameOf(field)} is ${KINDS[found]}, not ${KINDS[type]}`);
     const isWhole = field === WHOLE_KEY;
     if (this.#isWhole === !isWhole) throw wrongType(isWhole ? HAS_FIELDS : HAS_NO_FIELDS);
   }
@@ -222,11 +243,7 @@ class Draft {
     const own = slot.placed.find((placed) => placed.actor === actor);
     const before = own?.part.type === "count" ? own.part : begun;
     const total = before.total + amount;
-    if (!Number.isSafeInteger(total))
-      throw new HutchError(
-        "value-too-large",
-        `Cannot change the key: its count would be ${total}, want at most 2^53 - 1`,
-      );
+    this.#expectExact(slot.placed, { ...before, total }, amount);
     if (own === undefined) {
       slot.fresh = { ...begun, total };
       return;
@@ -234,6 +251,23 @@ class Draft {
     slot.fresh = { ...before, total, ...this.#settled.of(actor, before) };
     slot.placed = slot.placed.filter((placed) => placed !== own);
     this.#gone.add(own.payload);
+  }
+
+  /** Throws unless the visible counter, which is the sum of all its parts, changes by exactly `amount`. */
+  #expectExact(placed: readonly PlacedPart[], next: CountPart, amount: number): void {
+    const { actor, counter, hlc } = this.#setting;
+    const part = { ...next, since: next.since || counter };
+    const own = { actor, counter, payload: tombstone(hlc), part };
+    // Beyond 2^53, a sum depends on the order of its terms.
+    const after = [...placed.filter((other) => other.actor !== actor), own].sort(byActor);
+    const count = countOf(placed, this.#settled);
+    const isExact = countOf(after, this.#settled) - count === amount;
+    if (isExact && Number.isSafeInteger(next.total)) return;
+    throw new HutchError(
+      "value-too-large",
+      `Cannot change the key: adding ${amount} to its count of ${count} needs a sum beyond 2^53 - 1; ` +
+        'send a smaller amount, or write the count anew with "replace"',
+    );
   }
 
   #fieldOf({ type, field }: Part): Field {
@@ -337,7 +371,7 @@ class Draft {
       values: [...(own?.values ?? []), ...values],
     };
     const others = left.filter((entry) => entry !== own);
-    return [...others, written].sort((a, b) => (a.actor < b.actor ? -1 : 1));
+    return [...others, written].sort(byActor);
   }
 }
 
@@ -354,7 +388,18 @@ const HAS_FIELDS =
   'it has fields, want an object with their names, such as {"increment":{"tea":1}}';
 const HAS_NO_FIELDS = "it is a count or a set as a whole, want a number or a list";
 
+const HAS_REPEATS =
+  'is a list with repeats, which a set cannot keep; write the whole list with "replace"';
+
 const KINDS = { count: "a count", member: "a set", latest: "a field with one value" } as const;
+
+function nameOf(field: string): string {
+  return field === WHOLE_KEY ? "it" : JSON.stringify(field);
+}
+
+function byActor(a: { readonly actor: Actor }, b: { readonly actor: Actor }): number {
+  return a.actor < b.actor ? -1 : 1;
+}
 
 function slotNameOf(part: Part): string {
   return part.type === "member" ? part.json : "";

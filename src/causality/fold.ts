@@ -4,7 +4,7 @@
  *   parts of the key itself        5                    or ["honey","tea"]
  *   parts of fields                {"beta":true,"tags":["new"],"tea":2}
  *
- * - Equal states give equal bytes: fields and members are sorted by their UTF-8 bytes.
+ * - Equal states give equal bytes: fields and the members of sets are sorted by their UTF-8 bytes.
  * - If concurrent writes have given a key or a field different types, the type of the latest part is visible.
  * - The key expires with its longest-lived part. Parts do not expire individually.
  */
@@ -13,7 +13,7 @@ import { isInitial } from "./initial-parts.ts";
 import { compareLww, newestFirst } from "./lww.ts";
 import { addMembers } from "./member-runs.ts";
 import { SettledTotals } from "./memos.ts";
-import { WHOLE_KEY, inByteOrder } from "./parts.ts";
+import { WHOLE_KEY, inByteOrder, isListMark } from "./parts.ts";
 import { NO_METADATA, tombstone } from "./payload.ts";
 import { type PlacedMemo, type PlacedPart, hasPieces, piecesOf } from "./pieces.ts";
 import type { Dotted, Record } from "./record.ts";
@@ -132,9 +132,24 @@ function foldField(parts: readonly PlacedPart[], settled: SettledTotals): string
   const { part } = parts[0]!;
   if (part.type === "count") return String(countOf(parts, settled));
   if (part.type === "latest") return textOf(newestOf(parts)!);
-  const members = new Set(parts.map(textOf));
-  for (const { payload } of parts) if (payload.run !== undefined) addMembers(members, payload.run);
-  return `[${inByteOrder(members).join(",")}]`;
+  const members = membersIn(parts);
+  return `[${(isList(parts) ? members : inByteOrder(new Set(members))).join(",")}]`;
+}
+
+/** True if the parts of a field are a list as `replace` wrote it, and no set yet. */
+export function isList(parts: readonly PlacedPart[]): boolean {
+  const mark = parts.find(({ part }) => isListMark(part));
+  return mark !== undefined && parts.every(({ actor }) => actor === mark.actor);
+}
+
+/** The JSON texts in the order of `parts`, with their repeats. */
+export function membersIn(parts: readonly PlacedPart[]): readonly string[] {
+  const members: string[] = [];
+  for (const placed of parts) {
+    if (placed.payload.run !== undefined) addMembers(members, placed.payload.run);
+    if (!isListMark(placed.part)) members.push(textOf(placed));
+  }
+  return members;
 }
 
 function textOf({ part }: PlacedPart): string {

@@ -121,8 +121,8 @@ export function writeRun(writer: ByteWriter, run: MemberRun, counterMax: number)
   }
 }
 
-/** Adds the JSON text of each member to `texts`. */
-export function addMembers(texts: Set<string>, run: MemberRun): void {
+/** Appends the JSON text of each member to `texts`. */
+export function addMembers(texts: string[], run: MemberRun): void {
   const { bytes } = run;
   // One string for the whole run costs far less than a decoder call for each member. A zero marks other text.
   const masked = new Uint8Array(bytes.length);
@@ -131,6 +131,6 @@ export function addMembers(texts: Set<string>, run: MemberRun): void {
   for (const cursor = ValueCursor.of(run); cursor.next();) {
     const start = cursor.valueStart + 2 + bytes[cursor.valueStart + 1]!;
     const text = ascii.slice(start, cursor.end);
-    texts.add(text.includes("\0") ? utf8Text(bytes.subarray(start, cursor.end))! : text);
+    texts.push(text.includes("\0") ? utf8Text(bytes.subarray(start, cursor.end))! : text);
   }
 }

@@ -7,12 +7,16 @@
  *     1 count       since varint | total whole | settled up to varint | settled whole
  *     2 member      JSON text up to the end                              of a set
  *     3 latest      JSON text up to the end                              of a field that has one value
+ *     4 list        nothing                                              the mark of a list
  *   memo    fields varint, in byte order, each: field (bytes) | at varint | counts varint, by actor, each:
  *             node id 8 | incarnation varint | counter varint | amount whole
  *   whole   1 where it is negative u8 | magnitude varint
  *
  * - A count part is the running total of one incarnation of one node since the dot `since`. No other actor changes it.
  *   The visible counter is the sum of these parts.
+ * - A list is a mark, followed by its members under consecutive dots. It reads in that order and with its repeats,
+ *   until an `add` or a `remove` takes the mark, or another actor has a member in the field. From then on it is a set.
+ *   No part is rewritten for that, so concurrent updates merge as in any set.
  * - A memo records the totals that a removal has seen. If a node has missed the removal and continues from its old
  *   total, the recorded amount is subtracted.
  */
@@ -43,6 +47,13 @@ export interface TextPart {
 
 export type Part = CountPart | TextPart;
 
+/** In memory, the mark of a list is a member with this text, which is no JSON. It is thus removed like any member. */
+export const LIST_MARK = "";
+
+export function isListMark(part: Part): boolean {
+  return part.type === "member" && part.json === LIST_MARK;
+}
+
 /** The total of one counter part, as a removal has seen it. */
 export interface SettledCount {
   readonly actor: Actor;
@@ -61,12 +72,12 @@ export interface SettledField {
 export type Memo = readonly SettledField[];
 
 /** Frozen: codes are written to disk. */
-const TYPES = ["", "count", "member", "latest"] as const;
+const TYPES = ["", "count", "member", "latest", "list"] as const;
 export const MEMBER_CODE: number = TYPES.indexOf("member");
 
 export function encodePart(part: Part): Uint8Array {
   const writer = new ByteWriter(64);
-  writer.u8(TYPES.indexOf(part.type));
+  writer.u8(TYPES.indexOf(isListMark(part) ? "list" : part.type));
   writer.bytes(utf8(part.field));
   if (part.type === "count") {
     writer.varint(part.since);
@@ -95,6 +106,10 @@ export function decodePart(bytes: Uint8Array): Part {
   const type = TYPES[reader.u8()] ?? "";
   const field = readText(reader.view());
   if (type === "" || (type === "latest" && field === WHOLE_KEY)) throw damaged("its type");
+  if (type === "list") {
+    reader.expectEnd();
+    return { type: "member", field, json: LIST_MARK };
+  }
   if (type !== "count") {
     const json = readText(reader.raw(reader.remaining));
     if (json === "") throw damaged("a text");

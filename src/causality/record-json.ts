@@ -15,7 +15,10 @@
  *   part   {"field":"tea","since":5,"total":3,"settledTo":6,"settled":1}     a part of a CRDT (`parts.ts`); no
  *          {"field":"tags","member":"new"}                                   "field" for the key itself
  *          {"field":"name","latest":"Ann"}
+ *          {"field":"path","list":true}                                      the mark of a list
  *   memo   [{"field":"tea","at":7,"counts":[{"actor":"<24 hex digits>","counter":6,"amount":1}]}]
+ *
+ * The version is 2 if the state has a replacement that wins as a whole (`initial-parts.ts`), so that 0.13.0 refuses it.
  *
  * Unknown members are rejected, because they may carry data that this version cannot store. Strings and timestamps that
  * no client could have written are rejected too: they are returned as headers, and an invalid header would make the key
@@ -24,9 +27,11 @@
 import { DecodeError } from "../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES, base64url, fromBase64url, utf8, utf8Text } from "../base/bytes.ts";
 import { parseActor } from "./actor.ts";
+import { isWholeReplacement } from "./initial-parts.ts";
 import { type LargeValue, largeValueIn, manifestOf, shownMetadata } from "./large-value.ts";
 import { NO_METADATA, type Payload, type PayloadMetadata } from "./payload.ts";
 import {
+  LIST_MARK,
   type Part,
   type SettledCount,
   type SettledField,
@@ -35,12 +40,12 @@ import {
   decodePart,
   encodeMemo,
   encodePart,
+  isListMark,
 } from "./parts.ts";
 import type { Record } from "./record.ts";
 import type { DottedValue, Entry } from "./siblings.ts";
 import { unmarked } from "./timeline.ts";
 
-const VERSION = 1;
 /**
  * The maximum number of entries in an imported record. It is twice the cluster's own bound, and such a context still
  * fits into 8 KiB.
@@ -60,7 +65,11 @@ const EXPIRES_AT_MS_MAX = 253_402_300_799_999;
 const SAVED_EXPIRES_AT_MS_MAX = 8.64e15;
 
 export function recordToJson(record: Record): Members {
-  return { v: VERSION, entries: record.map(entryToJson) };
+  return { v: versionOf(record), entries: record.map(entryToJson) };
+}
+
+function versionOf(record: Record): number {
+  return record.some(isWholeReplacement) ? 2 : 1;
 }
 
 function entryToJson(entry: Entry<Payload>): Members {
@@ -99,14 +108,22 @@ type LargeOf = (sizeBytes: number, digest: Uint8Array | undefined) => LargeValue
  */
 export function recordFromJson(json: unknown, largeOf?: LargeOf): Record {
   const { v, entries } = members(json, ["v", "entries"]);
-  if (v !== VERSION) throw new DecodeError(`Cannot read exported key: version ${String(v)}`);
+  if (v !== 1 && v !== 2) throw new DecodeError(`Cannot read exported key: version ${String(v)}`);
   const record = list(entries, "entries", ENTRIES_MAX).map((entry) =>
     entryFromJson(entry, largeOf),
   );
   if (record.length === 0) throw new DecodeError("Cannot read exported key: no entries");
   for (let i = 1; i < record.length; i++)
     if (record[i - 1]!.actor >= record[i]!.actor) throw wrong("entries", "sorted by actor");
+  if (v !== versionOf(record)) throw wrong("v", String(versionOf(record)));
+  for (const entry of record)
+    if (!isWholeReplacement(entry) && entry.values.some(({ payload }) => marksList(payload)))
+      throw wrong("list", "in the entry of a replacement");
   return record;
+}
+
+function marksList({ piece, value }: Payload): boolean {
+  return piece === "part" && isListMark(decodePart(value));
 }
 
 function entryFromJson(json: unknown, largeOf?: LargeOf): Entry<Payload> {
@@ -214,6 +231,7 @@ const COUNTS_MAX = 10_000;
 function partToJson(bytes: Uint8Array): Members {
   const part = decodePart(bytes);
   const field = part.field === WHOLE_KEY ? {} : { field: part.field };
+  if (isListMark(part)) return { ...field, list: true };
   if (part.type !== "count") return { ...field, [part.type]: JSON.parse(part.json) as unknown };
   const { since, total, settledTo, settled } = part;
   return { ...field, since, total, ...(settledTo === 0 ? {} : { settledTo, settled }) };
@@ -230,11 +248,13 @@ function readPart(json: unknown): Part {
   const found = members(json, PART_MEMBERS);
   const { field: name = WHOLE_KEY, since, total, settledTo, settled } = found;
   const field = text(name, "field");
-  const type = found["member"] !== undefined ? "member" : "latest";
-  if (found[type] !== undefined) {
+  const type = TEXT_TYPES.find((one) => found[one] !== undefined);
+  if (type !== undefined) {
     if (Object.keys(found).length > (field === WHOLE_KEY ? 1 : 2))
       throw wrong("part", "of one kind");
-    return { type, field, json: JSON.stringify(found[type]) };
+    if (type !== "list") return { type, field, json: JSON.stringify(found[type]) };
+    if (found[type] !== true) throw wrong("list", "true");
+    return { type: "member", field, json: LIST_MARK };
   }
   return {
     type: "count",
@@ -246,7 +266,8 @@ function readPart(json: unknown): Part {
   };
 }
 
-const PART_MEMBERS = ["field", "since", "total", "settledTo", "settled", "member", "latest"];
+const TEXT_TYPES = ["member", "latest", "list"] as const;
+const PART_MEMBERS = ["field", "since", "total", "settledTo", "settled", ...TEXT_TYPES];
 
 /** Throws `DecodeError` for anything that is not a memo. */
 function memoFromJson(json: unknown): Uint8Array {

@@ -8,10 +8,10 @@
  */
 import type { Actor } from "./actor.ts";
 import { boundEntries } from "./bound-entries.ts";
-import { countOf, newestOf, shownParts, shownValues } from "./fold.ts";
-import { initialActorOf, isInitial } from "./initial-parts.ts";
+import { countOf, isList, newestOf, shownParts, shownValues } from "./fold.ts";
+import { initialActorOf, isInitial, winnerOf } from "./initial-parts.ts";
 import { SettledTotals, memoOfReplaced } from "./memos.ts";
-import { type Part, encodeMemo, encodePart } from "./parts.ts";
+import { type Part, encodeMemo, encodePart, isListMark } from "./parts.ts";
 import { type Payload, plainValue, tombstone } from "./payload.ts";
 import { type PlacedPart, piecesOf } from "./pieces.ts";
 import type { Record } from "./record.ts";
@@ -22,7 +22,7 @@ import { type DottedValue, merge } from "./siblings.ts";
  * and expired values, which hide older ones from Redis clients. A CRDT stays a CRDT of the same value. An empty `saved`
  * gives a tombstone.
  *
- * @param tick returns rising timestamps above all of both states
+ * @param tick returns rising timestamps above all of both states, and above the counters of their replacements
  */
 export function rewritten(held: Record, saved: Record, actor: Actor, tick: () => number): Record {
   const values: DottedValue<Payload>[] = [];
@@ -50,9 +50,8 @@ export function rewritten(held: Record, saved: Record, actor: Actor, tick: () =>
   // The vector names the actor itself in any case, which shows that this cluster has written the key.
   const own = { actor, counterMax: values.at(-1)?.counter ?? tick(), values };
   const state = merge(vector, [own]);
-  return boundEntries(
-    initial.length === 0 ? state : withEntry(state, initialActorOf(actor), initial),
-  );
+  const initialActor = initialActorOf(actor, winnerOf(saved) === undefined ? "fieldwise" : "whole");
+  return boundEntries(initial.length === 0 ? state : withEntry(state, initialActor, initial));
 }
 
 function partPayload(part: Part, since: number, expiresAtMs: number): Payload {
@@ -68,11 +67,12 @@ function fieldsOf(record: Record): { parts: readonly PlacedPart[]; folded: reado
   return Array.from(fields.values(), (own) => ({ parts: own, folded: foldedParts(own, settled) }));
 }
 
-/** One part for a counter or a register, and one for each member of a set. */
+/** One part for a counter or a register, and one for each member of a set or a list. */
 function foldedParts(own: readonly PlacedPart[], settled: SettledTotals): readonly Part[] {
   const { part } = newestOf(own)!; // a group is never empty
   if (part.type === "latest") return [part];
-  if (part.type === "member") return distinctMembers(own);
+  if (isList(own)) return own.map((placed) => placed.part);
+  if (part.type === "member") return distinctMembers(own.filter((one) => !isListMark(one.part)));
   return [
     { ...part, type: "count", since: 0, total: countOf(own, settled), settledTo: 0, settled: 0 },
   ];

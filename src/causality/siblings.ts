@@ -9,6 +9,7 @@
  * tombstone per value.
  *
  * - `merge` is a join: commutative, associative, idempotent. Replicas that saw the same updates are equal.
+ *   Of concurrent replacements of a CRDT it keeps one (`initial-parts.ts`).
  * - `discard` drops what a context covers; `append` adds one new dot. A put is discard + append.
  * - Entries sorted by actor, values by counter, all distinct; every counter is in 1..counterMax. States are immutable.
  *
@@ -17,6 +18,7 @@
 import { assert } from "../base/assert.ts";
 import type { Actor } from "./actor.ts";
 import { type CausalContext, type ContextEntry, counterOf, covers } from "./causal-context.ts";
+import { withoutLosers } from "./initial-parts.ts";
 import { type Payload, hasWriteId, withWriteIdOf } from "./payload.ts";
 
 export interface DottedValue<P> {
@@ -54,7 +56,7 @@ export function merge<P>(a: Siblings<P>, b: Siblings<P>): Siblings<P> {
   }
   while (i < a.length) merged.push(a[i++]!);
   while (j < b.length) merged.push(b[j++]!);
-  return merged;
+  return withoutLosers(merged);
 }
 
 /** A value stays if both sides list it, or if the side that does not list it has never seen it. */

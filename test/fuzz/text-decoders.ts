@@ -245,9 +245,7 @@ const paths: readonly Decoder[] = [
   }),
 ];
 
-const json = fc
-  .json({ maxDepth: 4 })
-  .filter((text) => !/__proto__|constructor|prototype/.test(text));
+const json = fc.json({ maxDepth: 4 }).filter((text) => !text.includes("__proto__"));
 
 const files: readonly Decoder[] = [
   decoder({

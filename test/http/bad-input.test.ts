@@ -159,14 +159,15 @@ describe("HTTP and headers", () => {
       deep(200_000),
       '{"__proto__":{"polluted":1}}',
       '{"\\u005f_proto__":1}',
-      '{"constructor":{"prototype":{}}}',
-      '{"x":{"prototype":1}}',
+      '{"x":{"__proto__":1}}',
       new Uint8Array([0x7b, 0x22, 0xff, 0x22, 0x7d]),
       '{"n":"unterminated}',
     ]) {
       await refused(f, "PUT /v1/buckets/demo", 400, "bad-json", JSON_TYPE, body);
     }
     await refused(f, "PUT /v1/buckets/demo", 400, "bad-property", JSON_TYPE, deep(31));
+    for (const body of ['{"constructor":{"prototype":{"polluted":1}}}', '{"prototype":1}'])
+      await refused(f, "PUT /v1/buckets/demo", 400, "unknown-field", JSON_TYPE, body);
     expect(({} as any).polluted).toBeUndefined();
   });
 

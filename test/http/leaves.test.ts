@@ -99,7 +99,7 @@ describe("parseJsonText()", () => {
         }
         // The generator may draw a name that is not allowed, or the same name twice.
         if (!isRefused) expect(expected).toEqual(JSON.parse(text));
-        else expect(text).toMatch(/__proto__|constructor|prototype|"(.*)".*"\1"/s);
+        else expect(text).toMatch(/__proto__|"(.*)".*"\1"/s);
       }),
     );
   });

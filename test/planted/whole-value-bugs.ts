@@ -1,8 +1,9 @@
 /** Mistakes between plain values and CRDTs, and in the client's `delete`. */
 import type { PlantedBug } from "./bugs.ts";
-import { bugOfTest } from "./one-edit.ts";
+import { bugOfTest, bugsFoundBy } from "./one-edit.ts";
 
 const TESTS = "simulator/writes/whole-values.test.ts";
+const MODEL = "causality/replace-parts.test.ts";
 
 export const WHOLE_VALUE_BUGS: readonly PlantedBug[] = [
   bugOfTest(
@@ -13,9 +14,35 @@ export const WHOLE_VALUE_BUGS: readonly PlantedBug[] = [
   ),
   bugOfTest(
     "whole-values-add-up",
-    "The amounts of two concurrent replacements are added up.",
-    [TESTS, "two whole values are not added up"],
+    "The amounts of two concurrent replacements of 0.13.0 are added up.",
+    [MODEL, "merges field by field"],
     ["causality/fold", " || (isInitial(placed) && placed !== initial)", ""],
+  ),
+  bugsFoundBy("rival-replacements")(
+    "replacements-mix",
+    "Concurrent replacements merge field by field, into a value that no client wrote.",
+    "causality/siblings",
+    "return withoutLosers(merged);",
+    "return merged;",
+  ),
+  bugsFoundBy("rival-replacements")(
+    "lost-replacement-returns",
+    "A replacement that has lost shows again when the parts of the winner are gone.",
+    "causality/initial-parts",
+    "const winner = winnerOf(state);",
+    "const winner = winnerOf(state.filter(({ values }) => values.length > 0));",
+  ),
+  bugOfTest(
+    "replace-sorts-list",
+    "A replacement sorts a list, and drops its repeats.",
+    [MODEL, "reads back as it was sent"],
+    ["causality/replace-parts", "isSet(texts) ? texts : [LIST_MARK, ...texts]", "texts"],
+  ),
+  bugOfTest(
+    "replace-before-upgrade",
+    "A replacement gets a form that a member of the previous release cannot read.",
+    [TESTS, "until an upgrade has finished"],
+    ["cluster/local/replica/change-decision", "setting.hasOlderReaders === true", "false"],
   ),
   bugOfTest(
     "replace-leaves-no-memo",

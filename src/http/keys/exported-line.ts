@@ -1,7 +1,7 @@
 /** The fast path for reading a line as an export has written it. It takes a fraction of the time of a walk. */
 import { attempt } from "../../base/errors.ts";
 import type { Members } from "../../records/members.ts";
-import { FORBIDDEN_NAMES, JSON_DEPTH_MAX } from "../text/json-text.ts";
+import { FORBIDDEN_NAME, JSON_DEPTH_MAX } from "../text/json-text.ts";
 
 /** A line of this length is parsed in one short step, and cannot exceed the bounds of a record. */
 const SHORT_LINE_CHARACTERS_MAX = 32 * 1024;
@@ -33,6 +33,6 @@ function isAllowed(json: unknown, depthMax: number): boolean {
   if (Array.isArray(json)) return json.every((item) => isAllowed(item, depthMax - 1));
   const object: Record<string, unknown> = Object(json);
   for (const name in object)
-    if (FORBIDDEN_NAMES.includes(name) || !isAllowed(object[name], depthMax - 1)) return false;
+    if (name === FORBIDDEN_NAME || !isAllowed(object[name], depthMax - 1)) return false;
   return true;
 }

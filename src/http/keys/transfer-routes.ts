@@ -15,6 +15,7 @@ import { z } from "zod";
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES, base64url } from "../../base/bytes.ts";
 import { HutchError, type RestCode, messageOf, retryOf } from "../../base/errors.ts";
+import { PARTS_MAX } from "../../causality/change-parts.ts";
 import { type RestoreCounts, noCounts } from "../../administration/restore.ts";
 import { NO_METADATA } from "../../causality/payload.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
@@ -134,7 +135,8 @@ const WRITE_ATTEMPTS_MAX = 3;
 
 /** The limits for an exported state, which includes all its siblings and their metadata. */
 export const RECORD_BOUNDS: JsonBounds = {
-  valuesMax: 64 * 1024,
+  // The values of a PATCH, and up to nine for each part of a CRDT.
+  valuesMax: 64 * 1024 + 9 * PARTS_MAX,
   // A field of a map may be as deep as a PATCH, and lies seven levels down.
   depthMax: JSON_DEPTH_MAX + 7,
 };

@@ -23,7 +23,8 @@ import { isDouble, numberText } from "../../records/number-text.ts";
 export const JSON_DEPTH_MAX = 32;
 /** As long as a name of metadata may be, with every character escaped. */
 const NAME_CHARACTERS_MAX = 32 * 1024;
-export const FORBIDDEN_NAMES: readonly string[] = ["__proto__", "constructor", "prototype"];
+/** An assignment to it would set the prototype of the object. */
+export const FORBIDDEN_NAME = "__proto__";
 /** The limit for a text without its long strings. The parsed value takes many times as much memory. */
 const REST_BYTES_MAX = 4 * 1024 * 1024;
 const SHORT_STRING_BYTES_MAX = 256;
@@ -128,7 +129,7 @@ class Builder implements JsonListener {
     this.#take(literal.length);
     const name = shortString(literal)!;
     const place = this.#places.at(-1)!;
-    if (FORBIDDEN_NAMES.includes(name)) throw badJson(`the key "${name}" is not allowed`);
+    if (name === FORBIDDEN_NAME) throw badJson(`the key "${name}" is not allowed`);
     if (Object.hasOwn(place.holder, name))
       throw badJson(`the key "${name.slice(0, 64)}" is given twice`);
     place.name = name;

@@ -4,7 +4,7 @@
  *
  *   counts     the n-th increment of a count adds 4^n, so the digits of the sum in base 4 tell how often each counted
  *   members    every add brings a member of its own
- *   replace    removes everything, and brings one digit of a count
+ *   replace    removes everything, and brings one digit of a count, and a list in a field of its own
  *
  * A request without a response is retried under its `Idempotency-Key`, and so is an occasional one that had a response.
  * The bucket is strict, so any two quorums intersect. At rest:
@@ -12,6 +12,7 @@
  *   - an acknowledged change is there, unless a removal may have seen it
  *   - a change that an acknowledged removal has seen is gone
  *   - nothing counts twice, however many of its attempts had an unknown outcome
+ *   - at most one replacement shows its list, as it was sent, and no other shows its digit
  *   - all nodes return the same text, with the members in the order of their bytes
  */
 import { compareBytes, utf8 } from "../../base/bytes.ts";
@@ -25,6 +26,8 @@ const COUNTS = ["tea", "milk"];
 const DIGITS = 24;
 /** Some sort in one way as text in memory, and in another as UTF-8. */
 const MARKS = ["", "é", "\uffee", "🐇"];
+/** No set would keep it. */
+const LIST = ["b", "a", "b"];
 const ATTEMPTS_MAX = 4;
 const TIMEOUTS_MS = [1000, 300, 60];
 const GIVE_UP_MS = 1000;
@@ -64,6 +67,8 @@ interface Item extends Done {
   readonly digit: number;
   /** Of a set. */
   readonly member: string;
+  /** Of a replacement: the field of its list. */
+  listField?: string;
 }
 
 interface Removal extends Done {
@@ -201,7 +206,7 @@ export class MergingClients {
   #increment(cart: Cart, field: string, nodes = this.#world.present): Promise<Answer | undefined> {
     const digit = cart.digits.get(field)!;
     cart.digits.set(field, digit + 1);
-    const item = { ...this.#begun(), field, digit, member: "" };
+    const item: Item = { ...this.#begun(), field, digit, member: "" };
     cart.items.push(item);
     const increment = { [field]: 4 ** digit };
     if (!this.#prng.chance(0.05)) return this.#send(cart, item, { increment }, "", nodes);
@@ -211,8 +216,9 @@ export class MergingClients {
       other.field === field ? other.digit !== digit : isWhole;
     const both = Object.assign(item, { isAbout, shown: undefined });
     cart.removals.push(both);
-    const change = isWhole ? { replace: increment } : { delete: [field], increment };
-    return this.#send(cart, both, change, "", nodes);
+    if (!isWhole) return this.#send(cart, both, { delete: [field], increment }, "", nodes);
+    item.listField = `list of ${field} ${digit}`;
+    return this.#send(cart, both, { replace: { ...increment, [item.listField]: LIST } }, "", nodes);
   }
 
   /** The last good answer. */
@@ -300,6 +306,8 @@ function wrongIn({ items, removals }: Cart, value: Value, excuses: Excuses): str
   const tags = (value["tags"] ?? []) as readonly string[];
   const inOrder = tags.toSorted((a, b) => compareBytes(utf8(a), utf8(b)));
   if (tags.join() !== inOrder.join()) return `${tags.join()} are not in order`;
+  const mixture = mixtureIn(items, value);
+  if (mixture !== "") return mixture;
   const doubted = <Change extends Done>(done: Change): Change => ({
     ...done,
     doubts: doubtsOf(done, excuses),
@@ -315,6 +323,18 @@ function wrongIn({ items, removals }: Cart, value: Value, excuses: Excuses): str
     return `${name} of ${item.startMs.toFixed(0)} is there ${times} times, want ${least} to ${most}`;
   }
   return "";
+}
+
+/** Only a replacement removes the list of another. */
+function mixtureIn(items: readonly Item[], value: Value): string {
+  const shown = items.flatMap((item) => {
+    const { listField } = item;
+    if (listField === undefined) return [];
+    return listField in value || timesIn(value, item) > 0 ? [listField] : [];
+  });
+  if (shown.length > 1) return `it mixes the replacements with the ${shown.join(" and the ")}`;
+  const changed = shown.find((field) => JSON.stringify(value[field]) !== JSON.stringify(LIST));
+  return changed === undefined ? "" : `the ${changed} is ${JSON.stringify(value[changed])}`;
 }
 
 /** How often the change may have been applied, besides the time that was acknowledged. */

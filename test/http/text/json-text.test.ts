@@ -65,7 +65,7 @@ describe("parseJsonSteps()", () => {
     fc.assert(
       fc.property(documents, fc.integer(), (document, seed) => {
         const plain = JSON.stringify(document);
-        fc.pre(!/"(__proto__|constructor|prototype)":/.test(plain));
+        fc.pre(!/"__proto__":/.test(plain));
         const text = `[${respelt(plain, seed)},"${"\\u00e9 ".repeat(LONG / 7)}"]`;
         const expected = JSON.stringify(JSON.parse(text));
         // As texts, which are compared faster than what they say.

@@ -4,6 +4,7 @@ import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { clientBeside } from "../../support/client-beside.ts";
 import { codeOf, expectWhole, get, post, put, remove } from "../../support/sim-requests.ts";
+import { RIVAL_REPLACEMENTS } from "./whole-values.scenes.ts";
 
 const ORDINARY = {
   ordinary: { strong: false },
@@ -128,6 +129,62 @@ describe.each(PATCHABLE)("replace (%s)", (_, properties) => {
     });
   });
 
+  test("stores what was sent through every interface, over a set", () => {
+    const { cluster, away, ann, bob, patch, run } = shop(properties);
+    const replace = { scores: [1, 2, 10, 2], at: [52, 13], constructor: { prototype: [2, 1] } };
+    const writes = [
+      () => patch(away, { replace }),
+      () => run(() => ann.patch("k", { replace })),
+      () => run(() => ann.batch([{ op: "patch", key: "k", patch: { replace } }])),
+      () => post(cluster, away, "/v1/import/b", { key: "k", value: replace, crdt: true }),
+    ];
+    for (const write of writes) {
+      patch(0, { replace: { scores: [1, 2], at: [13, 52] } });
+      write();
+      run(async () => expect(await bob.get("k")).toEqual(replace));
+    }
+    expect(patch(0, { replace: [2, 1, 2] }).text).toBe("[2,1,2]");
+  });
+
+  test("takes the TTL of its request, as a PUT does", () => {
+    const { cluster, away, ann, patch, run } = shop(properties);
+    const writes = [
+      (ttl) => patch(away, { replace: 1 }, { "X-TTL": String(ttl) }),
+      (ttl) => run(() => ann.patch("k", { replace: 1 }, { ttl })),
+      (ttl) => run(() => ann.batch([{ op: "patch", key: "k", patch: { replace: 1 }, ttl }])),
+      (ttl) => post(cluster, away, "/v1/import/b", { key: "k", value: 1, crdt: true, ttl }),
+    ];
+    for (const write of writes) {
+      patch(0, { replace: 0 }, { "X-TTL": "never" });
+      write(3600);
+      expect(get(cluster, 0, "k").headers.get("X-Expires-At")).not.toBeNull();
+      write(2);
+      expect(patch(0, { increment: 1 }, { "X-TTL": "1" }).text).toBe("2");
+      cluster.world.run(2500);
+      expect(get(cluster, 0, "k").status).toBe(404);
+    }
+  });
+
+  test("is followed by no increment that the counter cannot hold", () => {
+    const { cluster, patch } = shop(properties);
+    const { MAX_SAFE_INTEGER } = Number;
+    patch(0, { replace: MAX_SAFE_INTEGER - 1 });
+    expect(codeOf(patch(1, { increment: 5 }))).toMatch(/413 value-too-large|409 wrong-type/);
+    expect(get(cluster, 0, "k").text).toBe(String(MAX_SAFE_INTEGER - 1));
+  });
+
+  test("and every update take the fields constructor and prototype", () => {
+    const { ann, run } = shop(properties);
+    run(async () => {
+      await ann.patch("k", { increment: { constructor: 1 }, add: { prototype: ["a"] } });
+      const changed = await ann.patch("k", {
+        set: { constructor: "Ann" },
+        delete: ["constructor"],
+      });
+      expect(changed).toEqual({ constructor: "Ann", prototype: ["a"] });
+    });
+  });
+
   test("refuses what is no counter, set or map", () => {
     const { patch } = shop(properties);
     for (const replace of ["text", null, 1.5, [[1]], { "": 1 }])
@@ -155,10 +212,11 @@ test.each(Object.entries({ ...ORDINARY, ...EXACT }))(
       return JSON.parse(cluster.request(1, `/v1/kv/${bucket}/k`, change).text);
     };
     expect(copied("listed", "", listed)).toEqual({ tea: 3, size: 16 });
-    patch(0, { replace: { tea: 2, size: 14 } });
+    const rest = { path: [2, 1, 2], car: { constructor: "Lotus" } };
+    patch(0, { replace: { tea: 2, size: 14, ...rest } });
     const exported = JSON.parse(cluster.request(0, "/v1/export/b").text);
-    expect(copied("merged", "", exported)).toEqual({ tea: 3, size: 16 });
-    expect(copied("rewritten", "?mode=write", exported)).toEqual({ tea: 3, size: 16 });
+    expect(copied("merged", "", exported)).toEqual({ tea: 3, size: 16, ...rest });
+    expect(copied("rewritten", "?mode=write", exported)).toEqual({ tea: 3, size: 16, ...rest });
   },
 );
 
@@ -169,13 +227,13 @@ test("an lww bucket refuses a CRDT, also from an import", () => {
   expect(JSON.parse(imported.text).errors).toMatchObject([{ code: "wrong-type" }]);
 });
 
-test("a field that was updated keeps its type, a set stays one, and a context is refused", () => {
+test("a field that was updated keeps its type, a list its order, and a context is refused", () => {
   const { cluster, patch } = shop();
   patch(0, { replace: { tea: 1, tags: ["a"] } });
   patch(1, { increment: { tea: 1 } });
   expect(codeOf(patch(2, { set: { tea: 5 } }))).toBe("409 wrong-type");
   const many = Array.from({ length: 200 }, (_, at) => `tag ${999 - at}`);
-  expect(JSON.parse(patch(2, { replace: { tags: many } }).text).tags).toEqual(many.toReversed());
+  expect(JSON.parse(patch(2, { replace: { tags: many } }).text).tags).toEqual(many);
   expect(patch(3, { set: { tags: "none" } }).text).toBe('{"tags":"none"}');
   const context = get(cluster, 0, "k").headers.get("X-Causal-Context");
   expect(codeOf(patch(0, { replace: 1 }, { "X-Causal-Context": context }))).toBe("400 bad-request");
@@ -213,7 +271,21 @@ describe("at two coordinators", () => {
       expect(patch(alone, { replace: { tea: 3 } }, ONE).status).toBe(200);
       expect(patch(alone, { increment: { tea: 100 } }, ONE).status).toBe(200);
     });
-    expect(value).toEqual({ tea: 113, milk: 1 });
+    expect(value).toEqual({ tea: 113 });
+  });
+
+  test.each(RIVAL_REPLACEMENTS.map((scene) => [scene.name, scene] as const))(
+    "a replacement that got HTTP 504 does not return into the next one: %s",
+    (_, scene) => scene(1),
+  );
+
+  test("two first updates of a list bring back no removed member", () => {
+    const first = { replace: ["c", "b", "a"] };
+    const { value } = afterPartition(first, ({ patch, alone, other }) => {
+      expect(patch(other, { remove: ["a"] }).text).toBe('["b","c"]');
+      expect(patch(alone, { remove: ["b"], add: ["d"] }, ONE).text).toBe('["a","c","d"]');
+    });
+    expect(value).toEqual(["c", "d"]);
   });
 
   test("a concurrent increment is added to the new amount, without the replaced one", () => {
@@ -245,6 +317,32 @@ describe("at two coordinators", () => {
     patch(1, { increment: { tea: 1 } });
     expect(patch(2, { replace: { tea: 2 } }, once).text).toBe('{"tea":3}');
   });
+});
+
+test("until an upgrade has finished, no record gets a form that 0.13.0 cannot read", () => {
+  const ports = ({ name }) => ({
+    parameters: name === "n3" ? { announcedVersion: VERSIONS.min } : {},
+  });
+  const { cluster, patch } = shop({}, new SimCluster("older", { nodes: 3, ports }).form());
+  const exportOf = (of: SimCluster) => JSON.parse(of.request(0, "/v1/export/b").text);
+  expect(patch(0, { replace: [2, 1, 2] }).text).toBe("[1,2]");
+  const upgraded = shop();
+  upgraded.patch(0, { replace: [2, 1, 2] });
+  const line = exportOf(upgraded.cluster);
+  for (const query of ["", "?mode=write"]) {
+    const { errors } = JSON.parse(post(cluster, 0, `/v1/import/b${query}`, line).text);
+    expect(errors).toMatchObject([{ code: "not-implemented" }]);
+  }
+  expect([exportOf(cluster).record.v, line.record.v]).toEqual([1, 2]);
+});
+
+test("the export of the longest list can be imported", () => {
+  const { cluster, patch } = shop({}, new SimCluster("long", { nodes: 1 }).form());
+  const scores = Array.from({ length: 10_000 }, (_, at) => at % 7);
+  expect(patch(0, { replace: { scores } }, { "X-TTL": "1h" }).status).toBe(200);
+  const line = JSON.parse(cluster.request(0, "/v1/export/b").text);
+  expect(JSON.parse(post(cluster, 0, "/v1/import/copy", line).text).errors).toEqual([]);
+  expect(JSON.parse(cluster.request(0, "/v1/kv/copy/k").text)).toEqual({ scores });
 });
 
 describe("the TTL never, in a bucket with a ttl", () => {

@@ -271,6 +271,8 @@ class LocalWrite implements Decision, Waiter<void> {
     plan.attempt = attemptOf(this.#here.linked, this.#write, this.#set);
     if (request.condition.kind === "command") plan.readAgeMs = ageOfRead(this.#node, this.#write);
     else if (request.kind === "put") this.#followFastestClock();
+    else if (request.kind === "patch")
+      plan.hasOlderReaders = !this.#node.clusterVersion.isNewestFor(place.bucket);
     try {
       return data.replica.mint(place, request, this.#nowMs, plan);
     } catch (thrown) {

@@ -49,6 +49,7 @@ export class ReplicationPlan implements MintPlan {
   readonly shared: SharedBatch | undefined;
   readAgeMs = 0;
   attempt: Attempt = ONLY_ATTEMPT;
+  hasOlderReaders = false;
   readonly #hints: HintStore;
   #own: ActingReplica | undefined = undefined;
   #hintsInBatch = 0;

@@ -6,7 +6,7 @@
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { dotText } from "../../../causality/actor.ts";
-import { decodeChange } from "../../../causality/change.ts";
+import { decodeChange, isReplacement } from "../../../causality/change.ts";
 import type { Payload } from "../../../causality/payload.ts";
 import { changedJson } from "../../../causality/plain-change.ts";
 import { type Dotted, recordOf } from "../../../causality/record.ts";
@@ -149,9 +149,10 @@ function describedAs(
   return { contentType: JSON_TYPES.test(contentType) ? contentType : JSON_TYPE, meta };
 }
 
-/** A key keeps its expiry, unless the PATCH names a later one, or never. */
-function expiryAfter({ expiresAtMs }: Sibling, { expiry }: WriteRequest, nowMs: number): Expiry {
-  if (isNever(expiry)) return expiry;
+/** A key keeps its expiry, unless the PATCH names a later one. A replacement takes any that it names. */
+function expiryAfter({ expiresAtMs }: Sibling, patch: WriteRequest, nowMs: number): Expiry {
+  const { expiry, value } = patch;
   const wallMs = extendedTo(expiry, nowMs);
+  if (isNever(expiry) || (wallMs !== 0 && isReplacement(value))) return expiry;
   return expiresAtMs > 0 && wallMs > expiresAtMs ? { kind: "at", wallMs } : { kind: "keep" };
 }

@@ -1,6 +1,6 @@
 /** Distinguishes the versions that this cluster has assigned from those that came with a backup or an import. */
 import { type Actor, joinActor, nodeOf } from "../../../causality/actor.ts";
-import { initialNodeOf, isInitial } from "../../../causality/initial-parts.ts";
+import { isInitial, isInitialOf } from "../../../causality/initial-parts.ts";
 import { clusterWideNode } from "../../../causality/timeline.ts";
 import type { NodeWith } from "./local-node.ts";
 
@@ -24,7 +24,7 @@ export class NativeActors {
     const { members, removed } = this.#node.view.state;
     if (isInitial({ actor })) {
       const writers = [...members.keys(), ...removed.keys(), this.#rewriter];
-      if (writers.some((writer) => initialNodeOf(writer) === id)) return true;
+      if (writers.some((writer) => isInitialOf(actor, writer))) return true;
     }
     return members.has(id) || removed.has(id) || id === this.#timeline || id === this.#rewriter;
   }

@@ -5,18 +5,13 @@
 import { HutchError } from "../../../base/errors.ts";
 import { boundEntries } from "../../../causality/bound-entries.ts";
 import { type Change, decodeChange } from "../../../causality/change.ts";
-import {
-  type ChangeSetting,
-  WRITE_AS_CRDT,
-  changeParts,
-  wrongType,
-} from "../../../causality/change-parts.ts";
+import { WRITE_AS_CRDT, changeParts, wrongType } from "../../../causality/change-parts.ts";
 import { withListKept } from "../../../causality/duplicates.ts";
 import { expiryOf } from "../../../causality/fold.ts";
 import { maxHlc } from "../../../causality/lww.ts";
 import { hasPieces, partBytes, piecesOf } from "../../../causality/pieces.ts";
 import type { Record } from "../../../causality/record.ts";
-import { replaceParts } from "../../../causality/replace-parts.ts";
+import { type ReplaceSetting, replaceParts } from "../../../causality/replace-parts.ts";
 import { contextOf, entryOf } from "../../../causality/siblings.ts";
 import {
   type BucketProperties,
@@ -27,11 +22,16 @@ import {
 import { sizeRemedy } from "../../../quorum/whole-value.ts";
 import type { WriteDecision, WriteSetting } from "./write-decision.ts";
 
+export interface UpdateSetting extends WriteSetting {
+  /** A node of the previous release may get the record, in this cluster or in a linked one. */
+  readonly hasOlderReaders?: boolean;
+}
+
 /** Returns, rather than throws, the error of a change that cannot be applied. */
 export function decideChange(
   before: Record,
   request: WriteRequest,
-  setting: WriteSetting,
+  setting: UpdateSetting,
 ): WriteDecision | HutchError {
   try {
     return changed(before, request, setting);
@@ -66,7 +66,7 @@ export function holdsCrdt(record: Record, nowMs: number): boolean {
   return parts.length > 0 && (endsAtMs === 0 || endsAtMs > nowMs);
 }
 
-function changed(before: Record, request: WriteRequest, setting: WriteSetting): WriteDecision {
+function changed(before: Record, request: WriteRequest, setting: UpdateSetting): WriteDecision {
   const { properties, context, actor, counter, nowMs } = setting;
   if (properties.conflicts === "lww")
     throw wrongType(
@@ -78,6 +78,8 @@ function changed(before: Record, request: WriteRequest, setting: WriteSetting): 
     newKeyExpiresAtMs: properties.ttl === 0 ? 0 : nowMs + properties.ttl * 1000,
     extendedToMs: extendedTo(request.expiry, nowMs),
     neverExpires: isNever(request.expiry),
+    form: setting.hasOlderReaders === true ? "fieldwise" : "whole",
+    bytesMax: properties.valueBytesMax,
   });
   const after = withListKept(before, updated, actor, setting.settledHlc);
   refuseGrowth(before, after, properties);
@@ -92,7 +94,7 @@ function changed(before: Record, request: WriteRequest, setting: WriteSetting): 
   };
 }
 
-function applied(before: Record, change: Change, setting: ChangeSetting): Record {
+function applied(before: Record, change: Change, setting: ReplaceSetting): Record {
   const [step] = change;
   if (step?.word !== "replace") return changeParts(before, change, setting);
   // The total of a counter cannot be split into what the writer has seen and the rest.

@@ -60,7 +60,7 @@ import type { KeyAnswer, KeyAnswers } from "./key-state.ts";
 import type { MergeGate, MergeOptions } from "./merge-gate.ts";
 import type { SideEntry } from "../../peers/peer-messages.ts";
 import type { ReplicaName } from "./replica-name.ts";
-import { decideChange, refusalOverCrdt } from "./change-decision.ts";
+import { type UpdateSetting, decideChange, refusalOverCrdt } from "./change-decision.ts";
 import { TurnWork } from "../../../redis/limits/turn-work.ts";
 import { datedByRead, runCommand } from "./command-write.ts";
 import { LargeCollections, collectionBytes } from "./large-collections.ts";
@@ -92,6 +92,7 @@ export interface MintPlan extends WritePlan {
   /** How long ago the quorum read before the write began. */
   readonly readAgeMs?: number;
   readonly attempt?: Attempt;
+  readonly hasOlderReaders?: boolean;
   /** The write has a condition, which the other replicas check too (`rival-writes.ts`). */
   readonly isConditional?: boolean;
   /** The batch that the write shares with others. The plan then adds nothing to it. */
@@ -286,8 +287,8 @@ export class Replica {
     { bucket }: KeyPlace,
     context: DecodedContext | undefined,
     nowMs: number,
-    { actor = this.name.actor, attempt = ONLY_ATTEMPT }: MintPlan,
-  ): WriteSetting {
+    { actor = this.name.actor, attempt = ONLY_ATTEMPT, hasOlderReaders = false }: MintPlan,
+  ): UpdateSetting {
     const held = entryOf(before, actor)?.counterMax ?? 0;
     const claimed = context === undefined ? 0 : counterOf(context, actor);
     const counter = this.clock.tick(nowMs, Math.max(held, claimed));
@@ -297,7 +298,17 @@ export class Replica {
     const settledHlc = isLinked ? 0 : hlcOfWallMs(this.limits.horizon.settledMs(nowMs));
     // A fallback node forgets its parts when it has handed them off.
     const holder = actor === this.name.actor ? actor : undefined;
-    return { properties, context, actor, counter, nowMs, settledHlc, holder, attempt };
+    return {
+      properties,
+      context,
+      actor,
+      counter,
+      nowMs,
+      settledHlc,
+      holder,
+      attempt,
+      hasOlderReaders,
+    };
   }
 
   private carryOut(

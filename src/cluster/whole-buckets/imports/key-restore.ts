@@ -22,6 +22,7 @@ import { HutchError } from "../../../base/errors.ts";
 import { withoutExpired } from "../../../causality/expired.ts";
 import { hlcOfWallMs } from "../../../causality/hlc.ts";
 import type { LargeValue } from "../../../causality/large-value.ts";
+import { winnerOf } from "../../../causality/initial-parts.ts";
 import { maxHlc } from "../../../causality/lww.ts";
 import { recordToJson } from "../../../causality/record-json.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
@@ -134,6 +135,7 @@ export class KeyRestore {
     const saved = new SavedState(record, request.mode === "exact" ? 0 : this.#node.nowMs());
     const { kind } = this.#node.buckets.served(bucket);
     refuseUnfit(this.#node.buckets.served(bucket), saved.record);
+    this.expectReadable(bucket, saved.record);
     const span = this.#clamped(request);
     if (!request.isDryRun) await this.#begin(bucket);
     const plan = await this.#plan(bucket, key, saved.record, request.mode, span);
@@ -153,6 +155,16 @@ export class KeyRestore {
       this.#node.tick(),
     );
     return (await this.#write(bucket, key, state, kind.name)) ? plan.outcome : "newer";
+  }
+
+  /** Throws `not-implemented` for a state that a node of the previous release would get, and cannot read. */
+  expectReadable(bucketName: string, record: Record): void {
+    const bucket = this.#node.buckets.served(bucketName);
+    if (bucket.kind.mergesVersions && winnerOf(record) !== undefined)
+      this.#node.clusterVersion.expectNewest(
+        'store a key that "replace" has written in an upgraded cluster',
+        bucket,
+      );
   }
 
   async #upload(
@@ -294,7 +306,11 @@ export class KeyRestore {
         return { outcome: isLive(held, nowMs) ? "newer" : "maybeDeleted", state: [], held };
     }
     if (write !== "rewrite") return { ...plan, held, state: this.#withNewDots(write, unsafe) };
-    const aboveHlc = Math.max(maxHlc(held), maxHlc(saved));
+    const aboveHlc = Math.max(
+      maxHlc(held),
+      maxHlc(saved),
+      winnerOf(merge(held, saved))?.counterMax ?? 0,
+    );
     const tick = (): number => node.data.replica.clock.tick(nowMs, aboveHlc);
     return { ...plan, held, state: rewritten(held, wanted, this.#actors.newRewriter(), tick) };
   }
