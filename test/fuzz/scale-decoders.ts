@@ -12,6 +12,7 @@ import {
 } from "../../src/cluster/membership/layout/bucket-bytes.ts";
 import { NEWCOMERS } from "../../src/cluster/membership/layout/join-admission.ts";
 import { OUTAGE_REPORT } from "../../src/cluster/membership/layout/removal-conditions.ts";
+import { MARKED_MEMBERS } from "../../src/cluster/membership/layout/large-outage.ts";
 import { PAST_REMOVALS } from "../../src/cluster/membership/layout/removal-log.ts";
 import * as message from "../../src/cluster/membership/scale/load-message.ts";
 import { whole } from "./arbitrary-cluster.ts";
@@ -96,6 +97,16 @@ export const SCALE_DECODERS: readonly Decoder[] = [
       .map(PAST_REMOVALS.encode),
     decode: PAST_REMOVALS.decode,
     encode: PAST_REMOVALS.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "members that were down in a large outage",
+    covers: ["cluster/membership/layout/large-outage.ts MARKED_MEMBERS"],
+    valid: fc
+      .array(fc.stringMatching(/^[0-9a-f]{16}$/), { maxLength: 4 })
+      .map(MARKED_MEMBERS.encode),
+    decode: MARKED_MEMBERS.decode,
+    encode: MARKED_MEMBERS.encode,
     refusals: ["decode"],
   }),
   decoder({

@@ -5,6 +5,7 @@ const REMOVAL = "cluster/membership/layout/automatic-removal.ts";
 const CONDITIONS = "cluster/membership/layout/removal-conditions.ts";
 const HOSTS = "cluster/membership/layout/hosts.ts";
 const MISSED = "cluster/membership/layout/missed-changes.ts";
+const LARGE = "cluster/membership/layout/large-outage.ts";
 const LEASE = "cluster/membership/layout/write-lease.ts";
 
 export const REMOVALS: readonly PlantedBug[] = [
@@ -21,7 +22,7 @@ export const REMOVALS: readonly PlantedBug[] = [
     name: "removal-before-settling",
     what: "The last host to return from a network partition is overdue at once.",
     foundBy: "automatic removal",
-    scenario: "two hosts stay, also if they return one by one",
+    scenario: "an overdue host stays while another has just returned",
     edits: [
       {
         file: "cluster/membership/layout/outage.ts",
@@ -235,5 +236,47 @@ export const REMOVALS: readonly PlantedBug[] = [
     foundBy: "automatic removal",
     scenario: "a host stays if it has missed the removal of its witness",
     edits: [{ file: MISSED, find: "this.#noteLost(view);", replace: "" }],
+  },
+  {
+    name: "rest-of-large-outage-removed",
+    what: "Hosts that have kept their leases are removed once one of them has returned.",
+    foundBy: "automatic removal",
+    scenario: "two of three hosts that were cut off stay",
+    edits: [{ file: REMOVAL, find: "this.#large.start();", replace: "" }],
+  },
+  {
+    name: "large-outage-forgotten",
+    what: "A restart forgets which members were down in a large outage.",
+    foundBy: "automatic removal",
+    scenario: "two of three hosts that were cut off stay",
+    edits: [{ file: LARGE, find: "if (this.#isSaved) return;", replace: "return;" }],
+  },
+  {
+    name: "short-return-ends-large-outage",
+    what: "A host that returns for a moment loses its mark.",
+    foundBy: "automatic removal",
+    scenario: "a host of a large outage goes only after it has stayed up",
+    edits: [{ file: LARGE, find: "lastDownMs + settleMs", replace: "lastDownMs" }],
+  },
+  {
+    name: "large-outage-never-ends",
+    what: "A host keeps its mark however long it is up.",
+    foundBy: "automatic removal",
+    scenario: "a host of a large outage goes only after it has stayed up",
+    edits: [{ file: LARGE, find: "lastDownMs + settleMs", replace: "Infinity" }],
+  },
+  {
+    name: "lone-host-blocks-removal",
+    what: "The marks of a host that was cut off alone block a removal.",
+    foundBy: "automatic removal",
+    scenario: "restarts and a host that is cut off alone make no large outage",
+    edits: [{ file: CONDITIONS, find: "count <= atOnceMax &&", replace: "count === 0 &&" }],
+  },
+  {
+    name: "start-looks-like-large-outage",
+    what: "A process marks the members that it has not heard of yet.",
+    foundBy: "automatic removal",
+    scenario: "restarts and a host that is cut off alone make no large outage",
+    edits: [{ file: LARGE, find: "START_MS = 5000", replace: "START_MS = 0" }],
   },
 ];

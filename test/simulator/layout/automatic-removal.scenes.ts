@@ -545,6 +545,91 @@ function witnessIsRemovedByHand(run: RemovalRun): void {
   run.write(writer, "ONE");
 }
 
+const LARGE_OUTAGE = "too many hosts were down together";
+
+/** A rack of k + 1 hosts is cut off. The one that returns has seen none of them down, and becomes the proposer. */
+function oneOfRackReturns(run: RemovalRun, racks: number): void {
+  const { cluster } = run;
+  const [first] = cluster.clusterOf(0).view.layout.members;
+  const proposer = cluster.names.indexOf(first!.name);
+  const rack = cluster.present.filter((node) => node % racks === proposer % racks);
+  const away = rack.filter((node) => node !== proposer);
+  cluster.cutOff(rack);
+  run.keepsAll(AFTER_MS);
+  for (const node of away) run.write(node);
+  cluster.heal();
+  cluster.cutOff(away);
+  run.keepsAll(2 * OVERDUE_MS);
+  run.finds("removal-blocked", LARGE_OUTAGE, proposer);
+  const others = cluster.present.filter((node) => !away.includes(node));
+  for (const node of others) cluster.powerLoss(node);
+  for (const node of others) cluster.restart(node);
+  run.keepsAll(2 * OVERDUE_MS);
+  run.finds("removal-blocked", LARGE_OUTAGE, proposer);
+  cluster.heal();
+  run.ends();
+}
+
+/** The first host is down alone at first, and the outage ends for it only when it has stayed up. */
+function threeDieInTurn(run: RemovalRun): void {
+  const { cluster } = run;
+  const [first, second] = PAIR as [number, number];
+  for (const node of [first, second, THIRD]) {
+    cluster.powerLoss(node);
+    run.keepsAll(NOTICE_MS);
+  }
+  run.keepsAll(NOTICE_MS);
+  for (const node of [second, THIRD]) cluster.restart(node);
+  run.keepsAll(OVERDUE_MS);
+  cluster.restart(first);
+  run.keepsAll(NOTICE_MS);
+  cluster.powerLoss(first);
+  run.keepsAll(OVERDUE_MS);
+  run.finds("removal-blocked", LARGE_OUTAGE, OF_OTHER_RACK);
+  cluster.restart(first);
+  run.keepsAll(OVERDUE_MS);
+  cluster.powerLoss(first);
+  run.removes([first]);
+}
+
+/** Each of the others sees all members down for a while: one while it is cut off, and the rest as they start. */
+function outageOnlyLooksLarge(run: RemovalRun): void {
+  const { cluster } = run;
+  const [dead, alone] = PAIR as [number, number];
+  run.keepsAll(NOTICE_MS);
+  cluster.powerLoss(dead);
+  const others = cluster.present.filter((node) => node !== dead);
+  for (const node of others) cluster.crash(node);
+  for (const node of others) {
+    cluster.restart(node);
+    run.keepsAll(400);
+  }
+  run.keepsAll(NOTICE_MS);
+  cluster.cutOff([alone]);
+  run.keepsAll(AFTER_MS - 1000);
+  cluster.heal();
+  run.removes([dead]);
+}
+
+/** A staged change holds the removal back until both hosts are overdue. */
+function overdueBesideReturn(run: RemovalRun): void {
+  const { cluster } = run;
+  const [dead, returning] = PAIR as [number, number];
+  const post = (path: string, body: object): void => {
+    const init = { method: "POST", body: JSON.stringify(body) };
+    expectStatus(cluster.request(OF_OTHER_RACK, `/v1/cluster/layout/${path}`, init), 200, path);
+  };
+  post("stage", { changes: [{ id: "n2", weight: 2 }] });
+  run.keepsAll(1000);
+  for (const node of PAIR) cluster.powerLoss(node);
+  run.keepsAll(OVERDUE_MS);
+  cluster.restart(returning);
+  run.keepsAll(NOTICE_MS);
+  post("revert", {});
+  run.keepsAll(NOTICE_MS);
+  run.removes([dead]);
+}
+
 const PASSING_OVER = { passOverAfterMs: "5s" };
 const NINE = { nodes: 9, racks: 3 };
 
@@ -619,6 +704,15 @@ export const REMOVAL_SCENARIOS: readonly Scenario[] = [
     { nodes: 7, racks: 3, flags: PASSING_OVER },
     witnessIsRemovedByHand,
   ],
+  ["two of three hosts that were cut off stay", NINE, (run) => oneOfRackReturns(run, 3)],
+  [
+    "one of two hosts that were cut off stays",
+    { nodes: 8, racks: 4 },
+    (run) => oneOfRackReturns(run, 4),
+  ],
+  ["a host of a large outage goes only after it has stayed up", NINE, threeDieInTurn],
+  ["restarts and a host that is cut off alone make no large outage", NINE, outageOnlyLooksLarge],
+  ["an overdue host stays while another has just returned", NINE, overdueBesideReturn],
 ];
 
 /** Throws if an expectation fails. */

@@ -284,9 +284,12 @@ export const backupTimes: Feature = {
   },
 };
 
-/** Every member has the report of an automatic removal, so one that loses it changes nothing. */
+/**
+ * Every member has the report of an automatic removal, so one that loses it changes nothing. The same holds for the
+ * marks of a large outage, where `automatic-removal.scenes.ts` has a proposer without them.
+ */
 export const pastRemovals: Feature = {
-  tables: ["removals"],
+  tables: ["removals", "large-outage"],
   steps({ cluster }) {
     const tell = (name: string) => {
       for (const index of [VICTIM, WITNESS]) {

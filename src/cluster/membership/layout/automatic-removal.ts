@@ -5,8 +5,8 @@
  *   the first one    collects the reports, checks `removal-conditions.ts`, and proposes the next layout
  *   any voter        completes a removal that it has accepted, if the vote was interrupted
  *
- * `write-lease.ts` keeps the removed side from acknowledging writes. Without the setting, a node only responds that it
- * lacks it.
+ * `write-lease.ts` keeps the removed side from acknowledging writes, and `large-outage.ts` spares the members that it
+ * could not keep from that. Without the setting, a node only responds that it lacks it.
  *
  * - The removal is never staged. An operator could apply a failed attempt unseen.
  * - The proposer checks again between the phases of the vote. It may have been paused, or the host may have returned.
@@ -28,11 +28,13 @@ import { Routine } from "../../peers/pacing/routine.ts";
 import type { PeerClient } from "../../peers/peer-client.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
+import { LargeOutage } from "./large-outage.ts";
 import type { LayoutManager } from "./layout-manager.ts";
 import type { Proposal } from "./layout-vote.ts";
 import { MissedChanges } from "./missed-changes.ts";
 import { Outage, SETTLE_MS_MAX } from "./outage.ts";
 import {
+  NEVER_MS,
   OUTAGE_REPORT,
   type OutageReport,
   type OutageReports,
@@ -40,6 +42,7 @@ import {
   diskUseOf,
   factorsOf,
   hostObstacle,
+  largeOutageObstacle,
   majorityLeftMs,
   membershipObstacle,
   remainingIn,
@@ -73,6 +76,7 @@ export class AutomaticRemoval implements Mechanism {
   readonly #layouts: LayoutManager;
   readonly #afterMs: number;
   readonly #checking: Routine;
+  readonly #large: LargeOutage;
   readonly #missed = new MissedChanges();
   #outage = new Outage([], 0);
   #verdict: Verdict | undefined;
@@ -86,6 +90,7 @@ export class AutomaticRemoval implements Mechanism {
   constructor(node: LocalNode, peers: PeerClient, layouts: LayoutManager) {
     this.#node = node;
     this.log = new RemovalLog(node);
+    this.#large = new LargeOutage(node);
     this.#peers = peers;
     this.#layouts = layouts;
     this.#afterMs = node.config.removeDeadAfterMs;
@@ -106,10 +111,12 @@ export class AutomaticRemoval implements Mechanism {
       this.#missed.noteView(view, clock.monoMs());
     });
     this.#missed.noteView(this.#node.view, this.#node.clock.monoMs());
+    this.#large.start();
     this.#checking.start();
   }
 
   stop(): void {
+    this.#large.stop();
     this.#checking.stop();
   }
 
@@ -146,7 +153,9 @@ export class AutomaticRemoval implements Mechanism {
     const { view, clock, store } = this.#node;
     const { copies } = this.#node.cluster;
     const { down } = this.#outage;
-    const leftMs = Math.max(0, this.#outage.dueMs(this.#afterMs) - clock.monoMs());
+    const leftMs = down.some((id) => this.#large.has(id))
+      ? NEVER_MS
+      : Math.max(0, this.#outage.dueMs(this.#afterMs) - clock.monoMs());
     return {
       leftMs: this.#afterMs === 0 ? undefined : leftMs,
       down,
@@ -196,7 +205,9 @@ export class AutomaticRemoval implements Mechanism {
     const reports = await this.#survey(view, own);
     const proposal = this.#removalOf(view);
     const obstacle =
-      reportObstacle(view, own, reports) || (await this.#spaceObstacle(proposal, reports));
+      reportObstacle(view, own, reports) ||
+      largeOutageObstacle(view, reports) ||
+      (await this.#spaceObstacle(proposal, reports));
     if (obstacle !== "") return this.#note(outage, obstacle);
     const leftMs = Math.max(silenceLeftMs, majorityLeftMs(view, reports));
     if (leftMs === Infinity) return this.#note(outage, "no majority of the hosts is up");

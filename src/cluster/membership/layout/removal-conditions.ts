@@ -25,11 +25,13 @@ import { Hosts } from "./hosts.ts";
 
 /** Partitions differ in size, and new data takes more space until it is compacted. */
 export const SPACE_FACTOR = 2;
+/** The time left for members of a large outage. It exceeds every delay, so a proposer of any release keeps waiting. */
+export const NEVER_MS = 2 ** 50;
 /** The levels of `zoneLevels`, without the first. */
 const LEVEL_NAMES = ["data centres", "racks", "hosts"] as const;
 
 const REPORT = struct({
-  /** Absent on a node without the setting. */
+  /** Absent on a node without the setting. `NEVER_MS` if it has marked one of the members (`large-outage.ts`). */
   leftMs: optional(whole),
   down: list(node, LAYOUT_MEMBERS_MAX),
   layoutHash: u32,
@@ -63,6 +65,24 @@ export function hostObstacle(view: ClusterView): string {
   if (count > atOnceMax)
     return `nodes of more than ${atOnceMax === 1 ? "one host" : `${atOnceMax} hosts`} are down`;
   return "";
+}
+
+/** Whether the hosts that are down are enough to renew each other's leases. They may lack the newest layout. */
+export function isLargeOutage(view: ClusterView): boolean {
+  const count = Hosts.inView(view).countOf(downIn(view));
+  return view.layouts.some((layout) => count > Hosts.inLayout(layout).atOnceMax);
+}
+
+export function largeOutageObstacle(view: ClusterView, reports: OutageReports): string {
+  const marking = [...reports].filter(([, { leftMs }]) => leftMs === NEVER_MS);
+  const count = Hosts.inView(view).countOf(marking.map(([id]) => view.planned.get(id)!)); // only members report
+  const { atOnceMax } = Hosts.inLayout(view.layout);
+  // In a small cluster, the majority may need one of at most k hosts.
+  if (count <= atOnceMax && majorityLeftMs(view, reports) !== NEVER_MS) return "";
+  return (
+    "too many hosts were down together earlier in this outage; if they were only cut off, " +
+    "they have gone on taking writes, which a removal would lose"
+  );
 }
 
 export function downIn({ down, planned }: ClusterView): LayoutMember[] {

@@ -14,8 +14,8 @@
  *   one that it has acknowledged, so the proposer goes by the least k since that one. It also counts the hosts that
  *   were removed since then, because the node still takes them as witnesses (`missed-changes.ts`).
  * - A lease outlasts a growth of k, by at most `LEASE_MS` from the time at which the node learns of it.
- * - More than k hosts that are cut off together keep their leases, and are not removed. If some of them return and the
- *   others do not, those others are removed with the writes that only they hold.
+ * - More than k hosts that are cut off together keep their leases, and are not removed, even if only some of them
+ *   stay away (`large-outage.ts`).
  */
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";

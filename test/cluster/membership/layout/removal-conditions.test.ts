@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
 import {
+  NEVER_MS,
   type OutageReport,
   hostObstacle,
+  largeOutageObstacle,
   majorityLeftMs,
   membershipObstacle,
   reportObstacle,
@@ -64,6 +66,20 @@ test.each([
 ])("of %d hosts, %d may be removed at once", (length, wanted) => {
   const { layout } = viewOf(Array.from({ length }, (_, at) => `h${at}`).join(" "));
   expect(Hosts.inLayout(layout).atOnceMax).toBe(wanted);
+});
+
+test.each([
+  ["a b c d e f g h i-", 2, false],
+  ["a b c d e f g h i-", 3, true],
+  ["a a a b c d e f g h i-", 4, false],
+  ["a b c d e-", 1, false],
+  ["a b c d-", 1, true],
+])("of %s, the marks of the first %d nodes block a removal: %p", (hosts, count, isBlocked) => {
+  const view = viewOf(hosts);
+  const reports = [...view.planned.keys()]
+    .filter((id) => view.isUp(id))
+    .map((id) => [id, { ...REPORT, leftMs: id < idOf(count) ? NEVER_MS : 0 }] as const);
+  expect(largeOutageObstacle(view, new Map(reports)) !== "").toBe(isBlocked);
 });
 
 test("membershipObstacle() waits for a member that is syncing", () => {
