@@ -20,15 +20,26 @@ export function isDead(payload: Payload, nowMs: number): boolean {
   return payload.isTombstone || (payload.expiresAtMs !== 0 && payload.expiresAtMs <= nowMs);
 }
 
-/** Keeps the first of each group of equal values, in the original order. */
+/**
+ * Keeps the first of each group of equal values, in the original order. A dead value is omitted beside a live version
+ * of the same write, because a touch extends only the versions that it has met.
+ */
 export function distinctValues(values: readonly Dotted[], nowMs: number): readonly Dotted[] {
   if (values.length < 2) return values;
   const distinct: Dotted[] = [];
   const checksums = new Checksums();
-  for (const value of values)
-    if (!distinct.some((other) => looksEqual(other.payload, value.payload, nowMs, checksums)))
+  for (const value of values) {
+    const { payload } = value;
+    if (isOutlived(payload, values, nowMs)) continue;
+    if (!distinct.some((other) => looksEqual(other.payload, payload, nowMs, checksums)))
       distinct.push(value);
+  }
   return distinct;
+}
+
+function isOutlived(own: Payload, values: readonly Dotted[], nowMs: number): boolean {
+  if (own.writeId === undefined || !isDead(own, nowMs)) return false;
+  return values.some(({ payload }) => payload.writeId === own.writeId && !isDead(payload, nowMs));
 }
 
 class Checksums {

@@ -78,6 +78,21 @@ export function withListKept(
   return append(after, actor, entryOf(after, actor)!.counterMax + 1, carrier); // a change has a dot
 }
 
+/** Extends the list of a stored value, beside which the other values of `before` that `kept` lacks are dropped. */
+export function withListOfDropped(
+  payload: Payload,
+  [before, kept]: readonly [Record, Record],
+  settledHlc: number,
+): Payload {
+  const dropped = replacedWrites(before, kept, payload.writeId ?? 0, settledHlc);
+  if (dropped.length === 0) return payload;
+  const isRepeat = payload.duplicates?.isRepeat === true;
+  return {
+    ...payload,
+    duplicates: { isRepeat, replaced: listed([...listOf(payload), ...dropped]) },
+  };
+}
+
 /** The list for a write that turns `before` into `kept`, oldest first. */
 function replacedWrites(
   before: Record,
@@ -88,7 +103,10 @@ function replacedWrites(
   const gone = goneFrom(before, kept);
   const isGone = ({ id }: ReplacedWrite): boolean => gone.some(({ writeId }) => writeId === id);
   const fresh = repeatsIn(before).filter((repeat) => repeat.id !== ownId && isGone(repeat));
-  const writes = [...gone.flatMap(listOf), ...fresh].filter(({ hlc }) => hlc >= settledHlc);
+  return listed([...gone.flatMap(listOf), ...fresh].filter(({ hlc }) => hlc >= settledHlc));
+}
+
+function listed(writes: ReplacedWrite[]): readonly ReplacedWrite[] {
   const newestOfEach = new Map(writes.sort(byTime).map((write) => [write.id, write]));
   return bounded([...newestOfEach.values()].sort(byTime));
 }

@@ -3,6 +3,7 @@
  * nodes, and never depends on value bytes. It agrees with causality, because a write gets an HLC above all HLCs in its
  * state and its context.
  */
+import { isManifest } from "./large-value.ts";
 import type { Payload } from "./payload.ts";
 import type { Dotted, Record } from "./record.ts";
 import type { Entry, Siblings } from "./siblings.ts";
@@ -28,16 +29,26 @@ export function newestFirst(record: Record): Dotted[] {
  * not destroy its sets.
  */
 export function collapse(record: Record): Record {
-  const winner = newestFirst(record).find(({ payload }) => payload.piece === undefined);
+  const plain = newestFirst(record).filter(({ payload }) => payload.piece === undefined);
+  const [winner] = plain;
   if (winner === undefined) return record;
+  const lasting = plain.reduce((best, { payload }) => longerLived(best, payload), winner.payload);
   const keep = (entry: Entry<Payload>): Entry<Payload> => ({
     ...entry,
-    values: entry.values.filter(
-      ({ counter, payload }) =>
-        payload.piece !== undefined || (entry.actor === winner.actor && counter === winner.counter),
-    ),
+    values: entry.values.flatMap((value) => {
+      if (value.payload.piece !== undefined) return [value];
+      const isWinner = entry.actor === winner.actor && value.counter === winner.counter;
+      return isWinner ? [{ counter: value.counter, payload: lasting }] : [];
+    }),
   });
   return record.map(keep);
+}
+
+/** A touch may have extended another version of the winner's write. The winner takes that expiry, as from a touch. */
+function longerLived(winner: Payload, other: Payload): Payload {
+  const isDuplicate = winner.writeId !== undefined && other.writeId === winner.writeId;
+  const isExtended = winner.expiresAtMs !== 0 && other.expiresAtMs > winner.expiresAtMs;
+  return isDuplicate && isExtended && !isManifest(other) ? { ...other, hlc: winner.hlc } : winner;
 }
 
 /** 0 for a state without values. */

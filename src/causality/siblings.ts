@@ -82,14 +82,29 @@ function mergeEntries<P>(x: Entry<P>, y: Entry<P>): Entry<P> {
 
 /**
  * One dot has two payloads only if its value was touched (`touch.ts`), has expired and was trimmed (`expired.ts`), or
- * has lost its write id in an export.
+ * has lost its write id in an export, or if it has taken over a list of duplicates (`earlier-values.ts`).
  */
 function ofSameDot<P>(x: DottedValue<P>, y: DottedValue<P>): DottedValue<P> {
   const later = laterForm(x, y);
   const other = later === x ? y : x;
-  if (!isIdentified(other.payload) || isIdentified(later.payload)) return later;
+  if (!isIdentified(other.payload)) return later;
+  // Only payloads have ids.
+  if (
+    isIdentified(later.payload) &&
+    !hasLongerList(other.payload as Payload, later.payload as Payload)
+  )
+    return later;
   const payload = withWriteIdOf(other.payload as Payload, later.payload as Payload); // only these have ids
   return { counter: later.counter, payload: payload as P };
+}
+
+/** A total order of the lists, so that all replicas choose the same one. */
+function hasLongerList({ duplicates: a }: Payload, { duplicates: b }: Payload): boolean {
+  if (a === undefined) return false;
+  const [x, y] = [a.replaced, b?.replaced ?? []];
+  if (x.length !== y.length) return x.length > y.length;
+  const at = x.findLastIndex(({ id, hlc }, i) => id !== y[i]!.id || hlc !== y[i]!.hlc);
+  return at !== -1 && (x[at]!.hlc - y[at]!.hlc || x[at]!.id - y[at]!.id) > 0;
 }
 
 function isIdentified(generic: unknown): boolean {

@@ -26,6 +26,7 @@ import { COLD } from "./cold-bugs.ts";
 import { CONNECTIONS } from "./connection-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
 import { DUPLICATE_BUGS } from "./duplicate-bugs.ts";
+import { SECOND_OFFER_BUGS } from "./second-offer-bugs.ts";
 import { FAILOVER_BUGS } from "./failover-bugs.ts";
 import { FALSE_ALARM_BUGS } from "./false-alarm-bugs.ts";
 import { FAULT_INJECTION_BUGS } from "./fault-injection-bugs.ts";
@@ -701,13 +702,13 @@ const MERGING: readonly PlantedBug[] = [
     edits: [
       {
         file: "causality/lww.ts",
-        find: "find(({ payload }) => payload.piece === undefined)",
-        replace: "at(0)",
+        find: "filter(({ payload }) => payload.piece === undefined)",
+        replace: "slice(0, 1)",
       },
       {
         file: "causality/lww.ts",
-        find: `        payload.piece !== undefined || (entry.actor === winner.actor && counter === winner.counter),`,
-        replace: `        payload.piece === "memo" || (entry.actor === winner.actor && counter === winner.counter),`,
+        find: "if (value.payload.piece !== undefined) return [value];",
+        replace: 'if (value.payload.piece === "memo") return [value];',
       },
     ],
   },
@@ -766,6 +767,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...LOAD,
   ...ATTEMPTS,
   ...DUPLICATE_BUGS,
+  ...SECOND_OFFER_BUGS,
   ...CLAIM_BUGS,
   ...LATE_WRITE_BUGS,
   ...CONDITION_BUGS,

@@ -91,8 +91,8 @@ export const CLIENT: readonly PlantedBug[] = [
     "condition-at-any-replica",
     "Each replica decides the conditional writes of its own clients.",
     "cluster/keys/replicated/choose-coordinator.ts",
-    'request.context === "" || dependsOnStored(request)',
-    'request.context === ""',
+    "  return minters.length === 0 && mayFallBack(request)",
+    "  if (dependsOnStored(request) && minters.includes(node.id)) return [node.id];\n  return minters.length === 0 && mayFallBack(request)",
   ),
   raceBug(
     "get-or-set-overwrites",

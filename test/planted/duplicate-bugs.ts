@@ -18,8 +18,8 @@ export const DUPLICATE_BUGS: readonly PlantedBug[] = [
     "repeat-unmarked",
     "A second coordinator does not mark its version as a repeat.",
     IDENTITY,
-    "isRepeat: mayBeStored",
-    "isRepeat: false",
+    "(mayBeStored || (hasKey",
+    "(false || (hasKey",
   ),
   bug(
     "both versions of a retried put go with a delete",

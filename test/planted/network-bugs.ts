@@ -190,20 +190,6 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "readOrder(acting.filter(({ node }) => !shared.node.cluster.aside.has(node)),",
   ),
   bug(
-    "far-node-forwards-all",
-    "A far node forwards the writes that have a context.",
-    ROUTE,
-    "cluster.aside.isFaulty(id)",
-    "true",
-  ),
-  bug(
-    "far-node-looks-up-all",
-    "A far node looks for an attempt before the first one.",
-    "keys/replicated/recall-attempt",
-    "aside.isFaulty(node.id)",
-    "aside.has(node.id)",
-  ),
-  bug(
     "only-link-not-compared",
     "A node that uses one link has no other to compare it with.",
     NETWORK,

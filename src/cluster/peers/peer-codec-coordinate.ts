@@ -5,6 +5,8 @@
  *   forwarder      node 8 | layout version varint | digest | ticket varint, if it has one
  *   savedHlc       varint, if it has one
  *   route id       u32, if it has one
+ *   offeredHlc     varint, if it has one
+ *   doubted        count varint | node 8 ..., if it has any
  *   bucket text | key bytes | write (`peer-codec-write.ts`)
  *
  * A new flag takes the next bit, and a line each in `flagsOf` and `decodeCoordinate`. The previous release cannot read
@@ -14,13 +16,15 @@ import { type ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts
 import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import {
   RepeatedText,
+  readCount,
   readFixedOrEmpty,
   writeNodeId,
   writeText,
 } from "../../base/encoding/message-fields.ts";
-import { readNode } from "../../causality/actor.ts";
+import { NODE_ID_BYTES, readNode } from "../../causality/actor.ts";
+import type { NodeId } from "../../gossip/member.ts";
 import { decodeWriteRequest, encodeWriteRequest } from "./peer-codec-write.ts";
-import type { CoordinateMessage, Forwarder } from "./peer-messages.ts";
+import { type CoordinateMessage, DOUBTED_MAX, type Forwarder, NO_NODES } from "./peer-messages.ts";
 
 export const COORDINATE_CODE = 50;
 /** Of a `stateDigest`. */
@@ -38,6 +42,8 @@ export const FLAGS = {
   savedHlc: 1 << 7,
   replacesCrdt: 1 << 8,
   routeId: 1 << 9,
+  offeredHlc: 1 << 10,
+  doubted: 1 << 11,
 } as const;
 const FLAGS_MAX = 2 ** Object.keys(FLAGS).length - 1;
 
@@ -52,6 +58,8 @@ function flagsOf(message: CoordinateMessage): number {
     (message.isLastResort ? FLAGS.isLastResort : 0) |
     (message.mayBeStored ? FLAGS.mayBeStored : 0) |
     (message.routeId === 0 ? 0 : FLAGS.routeId) |
+    (message.offeredHlc === 0 ? 0 : FLAGS.offeredHlc) |
+    (message.doubted.length === 0 ? 0 : FLAGS.doubted) |
     (request.isFirstAttempt ? FLAGS.isFirstAttempt : 0) |
     (request.isOnlyForSmall ? FLAGS.isOnlyForSmall : 0) |
     (request.isOverQuota ? FLAGS.isOverQuota : 0) |
@@ -64,6 +72,8 @@ export function encodeCoordinate(writer: ByteWriter, message: CoordinateMessage)
   if (message.forwarder !== undefined) encodeForwarder(writer, message.forwarder);
   if (message.savedHlc !== undefined) writer.varint(message.savedHlc);
   if (message.routeId !== 0) writer.u32(message.routeId);
+  if (message.offeredHlc !== 0) writer.varint(message.offeredHlc);
+  if (message.doubted.length > 0) encodeDoubted(writer, message.doubted);
   writeText(writer, message.bucket);
   writer.bytes(message.key);
   encodeWriteRequest(writer, message.request);
@@ -82,6 +92,8 @@ export function decodeCoordinate(reader: ByteReader): CoordinateMessage {
   const forwarder = (flags & FLAGS.forwarder) === 0 ? undefined : decodeForwarder(reader);
   const savedHlc = (flags & FLAGS.savedHlc) === 0 ? undefined : reader.varint();
   const routeId = (flags & FLAGS.routeId) === 0 ? 0 : decodeRouteId(reader);
+  const offeredHlc = (flags & FLAGS.offeredHlc) === 0 ? 0 : decodeOfferedHlc(reader);
+  const doubted = (flags & FLAGS.doubted) === 0 ? NO_NODES : decodeDoubted(reader);
   const bucket = BUCKET.read(reader);
   const key = reader.view();
   const request = decodeWriteRequest(reader);
@@ -100,7 +112,26 @@ export function decodeCoordinate(reader: ByteReader): CoordinateMessage {
     isLastResort: (flags & FLAGS.isLastResort) !== 0,
     mayBeStored: (flags & FLAGS.mayBeStored) !== 0,
     routeId,
+    offeredHlc,
+    doubted,
   };
+}
+
+function decodeOfferedHlc(reader: ByteReader): number {
+  const hlc = reader.varint();
+  if (hlc === 0) throw new DecodeError("Cannot read write: it was offered at the time 0");
+  return hlc;
+}
+
+function encodeDoubted(writer: ByteWriter, doubted: readonly NodeId[]): void {
+  writer.varint(doubted.length);
+  for (const node of doubted) writeNodeId(writer, node);
+}
+
+function decodeDoubted(reader: ByteReader): readonly NodeId[] {
+  const length = readCount(reader, DOUBTED_MAX, NODE_ID_BYTES);
+  if (length === 0) throw new DecodeError("Cannot read write: its list of doubted nodes is empty");
+  return Array.from({ length }, () => readNode(reader));
 }
 
 function decodeRouteId(reader: ByteReader): number {

@@ -5,7 +5,7 @@
  *   record        flags u8: bit 0 serving, bits 1-2 absent, same, present | record, only where present
  *   claimed       entry | if it has presumed claimants: 65,537 varint, count varint, node 8 ... |
  *                 count varint | node 8 ...
- *   stored        flags u8: bit 0 durable
+ *   stored        flags u8: bit 0 durable, bit 1 holds an unseen value
  *   coordinated   flags u8: bit 0 replay, bit 1 result, bit 2 value omitted, bit 3 unsent bytes | context text |
  *                 record | nowMs, dropped varints | acks: n ok primary hinted durable varints | session text |
  *                 result, and unsent bytes varint, where the flags say so
@@ -24,7 +24,6 @@ import type { AckCounts } from "../../quorum/operation.ts";
 import { kinds } from "../../base/encoding/message-table.ts";
 import {
   choiceAt,
-  readBoolean,
   readCount,
   readFlags,
   readText,
@@ -108,6 +107,8 @@ const IS_VALUE_OMITTED = 1 << 2;
 const HAS_UNSENT = 1 << 3;
 const COORDINATED_FLAGS = 0b1111;
 
+const IS_DURABLE = 1 << 0;
+const HOLDS_UNSEEN = 1 << 1;
 const HAS_MORE = 1;
 const IS_INCOMPLETE = 1 << 1;
 const HAS_SKIPPED = 1 << 2;
@@ -121,7 +122,7 @@ export function encodeReply(writer: ByteWriter, reply: PeerReply): void {
     case "claimed":
       return encodeClaimed(writer, reply);
     case "stored":
-      return writer.u8(reply.isDurable ? 1 : 0);
+      return writer.u8((reply.isDurable ? IS_DURABLE : 0) | (reply.holdsUnseen ? HOLDS_UNSEEN : 0));
     case "coordinated":
       return encodeCoordinated(writer, reply);
     case "strong":
@@ -202,7 +203,7 @@ export function decodeReply(code: number, reader: ByteReader): PeerReply {
     case REPLY_CODES.claimed:
       return decodeClaimed(reader);
     case REPLY_CODES.stored:
-      return { kind: "stored", isDurable: readBoolean(reader) };
+      return decodeStored(reader);
     case REPLY_CODES.coordinated:
       return decodeCoordinated(reader);
     case REPLY_CODES.strong:
@@ -222,6 +223,12 @@ function decodeRecord(reader: ByteReader): RecordReply {
   const state = choiceAt(STATES, flags >>> STATE_SHIFT, "record state");
   const record = state === "present" ? reader.view() : EMPTY_BYTES;
   return { kind: "record", isServing: (flags & IS_SERVING) !== 0, state, record };
+}
+
+function decodeStored(reader: ByteReader): PeerReply {
+  const flags = readFlags(reader, IS_DURABLE | HOLDS_UNSEEN);
+  const reply = { kind: "stored", isDurable: (flags & IS_DURABLE) !== 0 } as const;
+  return (flags & HOLDS_UNSEEN) === 0 ? reply : { ...reply, holdsUnseen: true };
 }
 
 function decodeClaimed(reader: ByteReader): ClaimedReply {

@@ -114,7 +114,13 @@ export interface CoordinateMessage extends Traced {
   /** As in `PendingWrite`. */
   readonly savedHlc?: number | undefined;
   readonly routeId: number;
+  readonly offeredHlc: number;
+  readonly doubted: readonly NodeId[];
 }
+
+/** A write is offered no further when so many nodes may have stored it. */
+export const DOUBTED_MAX = 8;
+export const NO_NODES: readonly NodeId[] = [];
 
 /** A replica that forwards a write, and offers to count towards its quorums (`replicated/forwarding-replica.ts`). */
 export interface Forwarder {
@@ -301,6 +307,8 @@ export interface StoredReply {
   readonly kind: "stored";
   /** On disk, as opposed to accepted under `fsync=os`. */
   readonly isDurable: boolean;
+  /** The replica holds an earlier value that the write has not seen (`replicated/second-round.ts`). */
+  readonly holdsUnseen?: true;
 }
 
 export interface CoordinatedReply extends Omit<WriteResult, "state"> {

@@ -16,7 +16,7 @@ import type { WriteDraft } from "../../quorum/operation.ts";
 import { levelConsistency } from "../../quorum/parse-consistency.ts";
 import { decodeForwarder } from "./peer-codec-coordinate.ts";
 import { decodeWriteRequest } from "./peer-codec-write.ts";
-import type { CoordinateMessage } from "./peer-messages.ts";
+import { type CoordinateMessage, NO_NODES } from "./peer-messages.ts";
 
 const CODES = { plain: 4, lastResort: 25, firstAttempt: 27 } as const;
 const STRONG = { format: 1, write: 4, restore: 7 } as const;
@@ -38,7 +38,15 @@ export function decodeStrongWriteOf16(body: Uint8Array): CoordinateMessage | und
   };
   const savedHlc = code === STRONG.restore ? reader.varint() : undefined;
   reader.expectEnd();
-  return { kind: "coordinate", ...write, savedHlc, ...flags, routeId: 0 };
+  return {
+    kind: "coordinate",
+    ...write,
+    savedHlc,
+    ...flags,
+    routeId: 0,
+    offeredHlc: 0,
+    doubted: NO_NODES,
+  };
 }
 
 /** Returns `undefined` for the code of another request. */
@@ -58,6 +66,8 @@ export function decodeWriteOf16(code: number, reader: ByteReader): CoordinateMes
     isLastResort: code === CODES.lastResort,
     mayBeStored: false,
     routeId: 0,
+    offeredHlc: 0,
+    doubted: NO_NODES,
   };
   return { kind: "coordinate", bucket, key, request, forwarder, ...flags };
 }

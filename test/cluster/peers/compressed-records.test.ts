@@ -94,7 +94,7 @@ test.each([{}, { strong: true }])(
 );
 
 test("a replica that merges the record with a sibling compresses the result", () => {
-  const { walk, costOf } = streaming();
+  const { walk, costOf } = streaming({ blindPut: "sibling" });
   walk[1].mintAlone("k", "sibling");
   expect(costOf(documentOf("a"))).toEqual([2, 0]);
   expect(walk[1].stored("k")).toEqual(["sibling", documentOf("a")]);

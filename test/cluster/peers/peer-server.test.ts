@@ -43,7 +43,7 @@ const forwarded = {
   request: emptyWrite("put", levelConsistency("QUORUM", 3, true), 500),
 };
 const strong = (question) => ({ kind: "strong", body: STRONG_QUESTION.encode(question).slice() });
-const WRITES = [{ kind: "coordinate", ...forwarded, routeId: 0 }];
+const WRITES = [{ kind: "coordinate", ...forwarded, routeId: 0, offeredHlc: 0, doubted: [] }];
 
 /** A peer that is under the test's own hand. */
 class RawPeer {

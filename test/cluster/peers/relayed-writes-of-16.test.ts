@@ -8,7 +8,14 @@ const EMPTY = emptyWrite("put", levelConsistency("QUORUM", 3, false), 500);
 /** Each put of version 16 replaces a CRDT. */
 const PUT = { ...EMPTY, value: utf8("v"), replacesCrdt: true };
 const COMMAND = { ...PUT, condition: { kind: "command" } };
-const FLAGLESS = { isForCache: false, isLastResort: false, mayBeStored: false, routeId: 0 };
+const FLAGLESS = {
+  isForCache: false,
+  isLastResort: false,
+  mayBeStored: false,
+  routeId: 0,
+  offeredHlc: 0,
+  doubted: [],
+};
 const PLAIN = { kind: "coordinate", bucket: "b", key: utf8("k"), request: PUT, ...FLAGLESS };
 const FORWARDER = { node: "aa".repeat(8), layoutVersion: 2, digest: utf8(""), ticket: 9 };
 const AT_ONE = { ...PUT, consistency: levelConsistency("ONE", 1, false) };

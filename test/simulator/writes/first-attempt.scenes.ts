@@ -29,7 +29,12 @@ function steady(seed: number) {
     nodes.reduce((sum, index) => sum + versionsBy(index) - before[index]!, 0);
   const block = (from: number, to: number) =>
     cluster.world.network.block(cluster.names[from]!, cluster.names[to]!);
-  return { cluster, a, b, c, assignedBy, block };
+  /** The second replica coordinates only in place of the first. */
+  const passOverFirst = (): void => {
+    const { id } = cluster.clusterOf(a).local;
+    cluster.clusterOf(b).local.cluster.aside.set(id, { untilMs: Infinity });
+  };
+  return { cluster, a, b, c, assignedBy, block, passOverFirst };
 }
 
 function roundTrips(seed: number): string {
@@ -50,7 +55,7 @@ function roundTrips(seed: number): string {
 /** The pause outlasts the retry's lookup, but is too short for the node to leave service. The first attempt heads its queue.
  * With `isAlone`, the retry's replication arrives in a later turn. */
 function overtaken(seed: number, isAlone = false): string {
-  const { cluster, a, b, c, assignedBy } = steady(seed);
+  const { cluster, a, b, c, assignedBy, passOverFirst } = steady(seed);
   const context = contextOf(cluster.request(a, PATH, put("old")));
   const pauseMs = new Prng(`first/${seed}`).between(cluster.config.replicaTimeoutMs + 200, 900);
   const wakesMs = cluster.nowMs + pauseMs;
@@ -61,6 +66,7 @@ function overtaken(seed: number, isAlone = false): string {
     cluster.world.network.path(cluster.names[from]!, cluster.names[a]!),
   );
   if (isAlone) for (const path of paths) path.faults = { delayMs: pauseMs + DELAY_MS };
+  passOverFirst();
   const retried = cluster.request(b, PATH, put("mine", { ...RETRY, ...context }));
   cluster.request(b, PATH, put("newer", contextOf(retried)));
   if (cluster.nowMs >= wakesMs) throw cluster.broken("the retry has not overtaken the attempt");
@@ -71,13 +77,14 @@ function overtaken(seed: number, isAlone = false): string {
   return unless(text === "newer" && versions === 3, { text, versions });
 }
 
-/** The context makes the replica that has missed the PATCH its coordinator. */
+/** The replica that has missed the PATCH coordinates its duplicate. */
 function duplicatedPatch(seed: number): string {
-  const { cluster, a, b, c, block } = steady(seed);
+  const { cluster, a, b, c, block, passOverFirst } = steady(seed);
   const patch = (node: number, headers: Record<string, string>): Answer =>
     cluster.request(node, PATH, { method: "PATCH", body: `{"increment":1}`, headers });
   const headers = { ...FIRST, ...contextOf(patch(a, { "X-Consistency": "ALL" })) };
   const heal = block(a, b);
+  passOverFirst();
   const statuses = [patch(a, headers).status, patch(b, headers).status];
   heal();
   cluster.quiesce();
@@ -87,14 +94,11 @@ function duplicatedPatch(seed: number): string {
 
 /** As above. A coordinator that did not ask would fail the condition on the write's own result. */
 function duplicatedCondition(seed: number): string {
-  const { cluster, a, b, c, assignedBy, block } = steady(seed);
+  const { cluster, a, b, c, assignedBy, block, passOverFirst } = steady(seed);
   const old = cluster.request(a, PATH, put("old", { "X-Consistency": "ALL" }));
   const init = put("x", { ...FIRST, ...contextOf(old), "If-Match": old.headers.get("ETag")! });
   block(a, b);
-  // The second replica decides a condition only in place of the first.
-  cluster.clusterOf(b).local.cluster.aside.set(cluster.clusterOf(a).local.id, {
-    untilMs: Infinity,
-  });
+  passOverFirst();
   const statuses = [a, b].map((node) => cluster.request(node, PATH, init).status);
   const versions = assignedBy(a, b, c);
   return unless(statuses.join() === "204,204" && versions === 2, { statuses, versions });

@@ -124,6 +124,8 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
       mayBeStored: fc.boolean(),
       savedHlc: whole,
       routeId: fc.oneof(fc.constant(0), fc.nat({ max: 0xffffffff })),
+      offeredHlc: whole,
+      doubted: fc.array(node, { maxLength: 8 }),
       bucket: text.filter((name) => name !== ""),
       key: bytes,
       request: writeRequest,
@@ -144,6 +146,8 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
         "isLastResort",
         "mayBeStored",
         "routeId",
+        "offeredHlc",
+        "doubted",
       ],
     },
   ),
@@ -250,7 +254,14 @@ export const arbitraryReply: fc.Arbitrary<PeerReply> = fc.oneof(
     },
     { requiredKeys: ["kind", "entry", "claimants"] },
   ),
-  fc.record({ kind: fc.constant("stored" as const), isDurable: fc.boolean() }),
+  fc.record(
+    {
+      kind: fc.constant("stored" as const),
+      isDurable: fc.boolean(),
+      holdsUnseen: fc.constant(true),
+    },
+    { requiredKeys: ["kind", "isDurable"] },
+  ),
   fc.record({
     kind: fc.constant("coordinated" as const),
     context: text,

@@ -81,6 +81,9 @@ export class WriteEntry {
           : gate.pendingRestore(bucket, key, request, mintMs);
       const kind = write.place.bucket.kind.name;
       if (isForCache && kind !== "cache") throw kindIsChanging(bucket);
+      if (message.offeredHlc !== 0) this.#observeOffer(message.offeredHlc);
+      write.offeredHlc = message.offeredHlc;
+      write.doubted = message.doubted;
       write.routeId = message.routeId;
       write.savedHlc = savedHlc;
       write.isLastResort = isLastResort;
@@ -90,6 +93,16 @@ export class WriteEntry {
     } catch (thrown) {
       admitted.reject(thrown);
     }
+  }
+
+  /** The write's dot has to lie above the time of its offer (`replica/second-offer.ts`). */
+  #observeOffer(hlc: number): void {
+    const { config, data } = this.#parts.shared.node;
+    if (data.replica.observe(hlc) !== "rejected") return;
+    throw new HutchError(
+      "clock-skew",
+      `Cannot take the write: the clock of the node that has received it is more than ${config.driftMaxMs} ms ahead`,
+    );
   }
 }
 

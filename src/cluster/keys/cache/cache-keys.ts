@@ -24,9 +24,10 @@ import {
 import { levelConsistency } from "../../../quorum/parse-consistency.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { CacheReports } from "./cache-reports.ts";
-import { AGAIN_MS, CacheRoute, isOutOfTurn, noAnswer } from "./cache-route.ts";
+import { AGAIN_MS, CacheRoute, isAppliedAlready, isOutOfTurn, noAnswer } from "./cache-route.ts";
 import { Caches } from "./caches.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { mayBeOvertaken } from "../../local/replica/second-offer.ts";
 import { errorOfReply } from "../../peers/peer-failure.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import { preconditionFailed } from "../../../quorum/failed-condition.ts";
@@ -53,6 +54,7 @@ export class CacheKeys implements KeyProtocol {
   readonly reports: CacheReports;
   private readonly node: LocalNode;
   private readonly exact: ExactWrites;
+  #deletedHlc = 0;
 
   constructor(node: LocalNode) {
     this.node = node;
@@ -194,11 +196,14 @@ export class CacheKeys implements KeyProtocol {
     const held = caches.held(place)?.single;
     if (write.request.kind === "touch") return this.touch(write, held);
     const current = this.answer(place, held);
+    if (write.doubted.length > 0 && isAppliedAlready(write, held, node.id, this.#deletedHlc))
+      return this.written(write, current, caches.held(place)!.record, EMPTY_BYTES);
     if (!exact.allows(write, current)) throw preconditionFailed(current);
     const { change, result } = exact.changeOf(write, current);
     if (change === undefined) return this.written(write, current, EMPTY_BYTES, result);
     if (change.kind === "delete") {
       caches.delete(place);
+      this.#deletedHlc = node.tick();
       return this.written(write, this.answer(place, undefined), EMPTY_BYTES, result);
     }
     const payload = exact.payloadOf(write, change, held);
@@ -213,6 +218,8 @@ export class CacheKeys implements KeyProtocol {
     if (held !== undefined) {
       const nowMs = this.node.time.trusted.nowMsForWrite();
       const payload = touchedPayload(held.payload, ttlOfTouch(request), nowMs);
+      const isLater = write.doubted.length > 0 && held.counter > write.offeredHlc;
+      if (payload !== held.payload && isLater) throw mayBeOvertaken();
       if (payload !== held.payload) this.caches.write(place, { ...held, payload });
     }
     return this.written(write, this.answer(place, undefined), EMPTY_BYTES, EMPTY_BYTES);

@@ -2,11 +2,14 @@
  * The route of a write to a cache. Its only candidate is the key's primary. If that node is silent or denies being the
  * primary, the write goes to the node that is the primary a moment later, until its time is over.
  */
+import { equalBytes } from "../../../base/bytes.ts";
 import { type Waiter, settle } from "../../../base/concurrency/waiter.ts";
 import { HutchError } from "../../../base/errors.ts";
+import type { Dotted } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { mayBeOvertaken } from "../../local/replica/second-offer.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
@@ -68,6 +71,26 @@ export class CacheRoute extends WriteRoute {
     if (this.leftMs > AGAIN_MS) this.beginAfter(AGAIN_MS);
     else this.fail(noAnswer(this.node, this.#asked));
   }
+}
+
+/**
+ * For a second offer (`replica/second-offer.ts`). A cache keeps neither write ids nor tombstones, so a put knows itself
+ * by its value, and an absent key may have had it.
+ *
+ * @param deletedHlc when the primary has last deleted any key
+ * @throws HutchError `write-indeterminate` if the write may have been applied and then replaced
+ */
+export function isAppliedAlready(
+  { request, offeredHlc, doubted }: PendingWrite,
+  held: Dotted | undefined,
+  primary: NodeId,
+  deletedHlc: number,
+): boolean {
+  const isOwnPut = request.kind === "put" && doubted.includes(primary);
+  const changedHlc = held?.counter ?? (isOwnPut ? deletedHlc : 0);
+  if (changedHlc <= offeredHlc) return false;
+  if (isOwnPut && held !== undefined && equalBytes(held.payload.value, request.value)) return true;
+  throw mayBeOvertaken();
 }
 
 /** True if the refusal says that another node is the primary, or soon will be. */

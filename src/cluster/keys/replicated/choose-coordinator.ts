@@ -2,15 +2,14 @@
  * Names the coordinators of a write to an ordinary bucket, for its route (`request/write-route.ts`). The code calls the
  * coordinator, which assigns the version, the minter.
  *
- *   coordinator   the first serving replica in ring order, so that one node decides all conditions on a key
- *                 with a context and no condition: this node if it is a serving replica, and otherwise the first
+ *   coordinator   the first serving replica in ring order, so that one node decides all writes of a key
  *                 if no replica is reachable for a sloppy write without a condition: the first healthy fallback node
  *   another node  forward the whole write; that node coordinates it and never forwards it (at-most-once versioning)
  *   this node     coordinate it (`coordinate-put.ts`)
  *
  * A coordinator that has certainly not stored the write is skipped, even if it is this node. A forwarded write whose
- * coordinator fails goes to the next one, because two versions of one write hold equal values, which readers see as
- * one. A conditional write is not retried, because its condition could fail on its own first attempt. Neither is a
+ * coordinator fails goes to the next one, which looks for the first version (`replica/second-offer.ts`).
+ * A conditional write is not retried, because its condition could fail on its own first attempt. Neither is a
  * PATCH, which would be applied twice.
  *
  * A coordinator whose link is broken is reached through a third node (`view/relay.ts`).
@@ -164,7 +163,7 @@ export function coordinateForwarded(
 function isPassingOn(node: LocalNode, set: ReplicaSet, write: PendingWrite): boolean {
   const { id, cluster } = node;
   if (write.isLastResort === true || !cluster.aside.has(id)) return false;
-  return !mayStayHere(node, write.request) && (cluster.health.coordinators(set)[0] ?? id) !== id;
+  return (cluster.health.coordinators(set)[0] ?? id) !== id;
 }
 
 /** Sends the waiter to the next replica. */
@@ -195,21 +194,12 @@ function refuseHopeless(set: ReplicaSet, { consistency }: WriteRequest): void {
 function mintersOf(node: LocalNode, set: ReplicaSet, request: WriteRequest): readonly NodeId[] {
   const isCommand = request.condition.kind === "command";
   const minters = node.cluster.health.coordinators(set, isCommand);
-  if (isCommand) return minters;
-  if (mayStayHere(node, request) && minters.includes(node.id))
-    return [node.id, ...minters.toSpliced(minters.indexOf(node.id), 1)];
   return minters.length === 0 && mayFallBack(request) ? set.fallbacks() : minters;
 }
 
 /** A fallback node has only its hints, on which it would decide a condition wrongly. */
 function mayFallBack(request: WriteRequest): boolean {
   return request.consistency.isSloppy && !dependsOnStored(request);
-}
-
-/** A far node is the best coordinator for its own clients, unless a claim would add a long round trip. */
-function mayStayHere({ id, cluster }: LocalNode, request: WriteRequest): boolean {
-  if (request.context === "" || dependsOnStored(request)) return false;
-  return !cluster.aside.has(id) || !(cluster.aside.isFaulty(id) || needsClaim(request));
 }
 
 function minterUnreachable({ view }: ReplicaSet, node: NodeId): HutchError {

@@ -17,12 +17,12 @@ import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
 import { type Waiter, detour, promised, settle } from "../../../base/concurrency/waiter.ts";
-import { hlcOfWallMs } from "../../../causality/hlc.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Claim } from "../../local/replica/claims.ts";
 import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
 import { REWRITE_COPIES } from "../../local/replica/record-room.ts";
 import type { MintOutcome } from "../../local/replica/replica.ts";
+import type { SecondOffer } from "../../local/replica/second-offer.ts";
 import type { Decision, SharedBatch, SharedBatches } from "../../local/replica/shared-batch.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import { EarlyResponses } from "../request/early-responses.ts";
@@ -33,6 +33,7 @@ import {
   type CoordinatedWrite,
   type PendingWrite,
   expectMintInTime,
+  followFastestClock,
   inTime,
   mayBeMintedTwice,
   needsClaim,
@@ -46,6 +47,7 @@ import { ReadBeforeWrite, replacesBlindly } from "./read-before-write.ts";
 import { expectClaimHeld } from "./recall-attempt.ts";
 import { ReplicationPlan, type StandIn } from "./replication-plan.ts";
 import { Replication, type TicketHolder, type Version } from "./replication.ts";
+import { SecondRound, secondRoundOf } from "./second-round.ts";
 import { attemptOf } from "./write-identity.ts";
 import {
   type Phase,
@@ -269,8 +271,10 @@ class LocalWrite implements Decision, Waiter<void> {
     const { place, request } = this.#write;
     this.#nowMs = time.trusted.nowMsForWrite();
     plan.attempt = attemptOf(this.#here.linked, this.#write, this.#set);
+    if (this.#write.doubted.length > 0) plan.secondOffer = this.#secondOffer();
     if (request.condition.kind === "command") plan.readAgeMs = ageOfRead(this.#node, this.#write);
-    else if (request.kind === "put") this.#followFastestClock();
+    // This replica may have missed a delete with a timestamp from its future, which would hide the value from Redis.
+    else if (request.kind === "put") followFastestClock(this.#node, place.bucket, this.#nowMs);
     else if (request.kind === "patch")
       plan.hasOlderReaders = !this.#node.clusterVersion.isNewestFor(place.bucket);
     try {
@@ -281,13 +285,15 @@ class LocalWrite implements Decision, Waiter<void> {
     }
   }
 
-  /** This replica may have missed a delete with a timestamp from its future, which would hide the value from Redis. */
-  #followFastestClock(): void {
-    const { clock, data, time } = this.#node;
-    const { conflicts, links } = this.#write.place.bucket.properties;
-    if (conflicts === "lww" || links.length > 0) return;
-    const wallMs = time.fastest.wallMsAt(clock.monoMs());
-    if (wallMs >= this.#nowMs + 1) data.replica.observe(hlcOfWallMs(wallMs));
+  #secondOffer(): SecondOffer {
+    const { offeredHlc, doubted } = this.#write;
+    return { offeredHlc, doubted, dropsEarlier: this.#mayDropEarlier() };
+  }
+
+  /** An older cluster would not merge the list of duplicates that the value then gets. */
+  #mayDropEarlier(): boolean {
+    const write = this.#write;
+    return replacesBlindly(write) && this.#node.clusterVersion.isNewestFor(write.place.bucket);
   }
 
   /** A write that has changed nothing responds when the state that it has read is durable. */
@@ -303,7 +309,15 @@ class LocalWrite implements Decision, Waiter<void> {
     } catch (thrown) {
       return this.#waiter.reject(thrown);
     }
-    this.#waiter.resolve(written);
+    const round = this.#secondRound(this.#outcome!, this.#plan!);
+    if (round === undefined) return this.#waiter.resolve(written);
+    const waiter = new SecondRound(this.#node.data.answers, round.place, written, this.#waiter);
+    this.#here.coordinate(round, this.#set, waiter);
+  }
+
+  #secondRound(outcome: MintOutcome, plan: ReplicationPlan): PendingWrite | undefined {
+    if (!plan.hasMissedValue || !hasVersion(outcome) || !this.#mayDropEarlier()) return undefined;
+    return secondRoundOf(this.#write, outcome.record, plan.attempt.writeId, this.#node.id);
   }
 
   #result(outcome: MintOutcome, plan: ReplicationPlan): CoordinatedWrite {

@@ -40,6 +40,7 @@ export class ReadBeforeWrite {
    */
   isNeeded(write: PendingWrite, set: ReplicaSet): boolean {
     if (alwaysReadsFirst(write.request) || this.#mayBeTouched(write)) return true;
+    if (isSecondOffer(write)) return true;
     return this.#mayLackReplaced(write, set) || this.#lacksDots(write);
   }
 
@@ -142,10 +143,11 @@ export class ReadBeforeWrite {
     return this.#readQuorum(write, halfTimeMs);
   }
 
-  /** True if the read only spares a blind put a sibling. */
+  /** True if the read only spares the key a sibling. */
   #isOptional(write: PendingWrite): boolean {
     const { request } = write;
-    return replacesBlindly(write) && !(alwaysReadsFirst(request) || this.#lacksDots(write));
+    if (!replacesBlindly(write) && !isSecondOffer(write)) return false;
+    return !(alwaysReadsFirst(request) || this.#lacksDots(write));
   }
 
   /**
@@ -172,6 +174,11 @@ export class ReadBeforeWrite {
     if (dependsOnStored(request) && !knowsAll(this.#held(place), shown))
       throw unavailable("write", 0, request.consistency.w);
   }
+}
+
+/** Another replica may have the first version (`replica/second-offer.ts`). A write at `ONE` waits for none. */
+function isSecondOffer({ doubted, request }: PendingWrite): boolean {
+  return doubted.length > 0 && request.consistency.w > 1;
 }
 
 /** True for a put that is meant to replace all acknowledged values without naming them. */

@@ -11,7 +11,7 @@
  * are always looked up. For the first two, the mark only waives the presumed claimants (`replica/missed-claims.ts`).
  *
  * A proxy may repeat or delay a request, so a marked write is also looked up in these cases:
- * - The coordinator may be behind: it is a fallback node, slow or lossy, or within five seconds it has started, paused
+ * - The coordinator may be behind: it is a fallback node or stands aside, or within five seconds it has started, paused
  *   for more than 250 ms, or seen the members change.
  * - The request has less than a second left, so its client may have retried during an unnoticed pause.
  */
@@ -39,7 +39,7 @@ export const FIRST_ATTEMPT_TIMEOUT_MS_MIN = 4 * PAUSE_MS_MAX;
  */
 export function isTakenAsNew(node: LocalNode, request: WriteRequest): boolean {
   if (request.isFirstAttempt !== true || !mayBeMintedTwice(request)) return false;
-  if (request.timeoutMs < FIRST_ATTEMPT_TIMEOUT_MS_MIN || node.cluster.aside.isFaulty(node.id))
+  if (request.timeoutMs < FIRST_ATTEMPT_TIMEOUT_MS_MIN || node.cluster.aside.has(node.id))
     return false;
   return node.cluster.steadiness.isSteady(node.view);
 }
@@ -84,8 +84,7 @@ export async function recallElsewhere(
     lookup.unaware.includes(owner) || (claim === undefined && lookup.spared.includes(owner));
   if (request.isFirstAttempt !== true && !set.owners.every(isCleared))
     node.work.incompleteLookups++;
-  if (request.isFirstAttempt !== true && lookup.countUnaware(set.owners) < set.owners.length)
-    write.mayBeStored = true;
+  if (lookup.countUnaware(set.owners) < set.owners.length) write.mayBeStored = true;
 }
 
 /** The last check before the version is assigned, with no wait in between. A cancelled attempt can still replay. */

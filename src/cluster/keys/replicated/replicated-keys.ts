@@ -84,7 +84,7 @@ export class ReplicatedKeys implements KeyProtocol {
     const linked = write.place.bucket.properties.links.length > 0 ? this.#here.linked : undefined;
     if (write.request.consistency.level === "EACH_QUORUM") linked?.expectAll(write.place.bucket);
     const touched = await promised<CoordinatedWrite>((waiter) =>
-      new TouchRoute(this.#shared.node, write, () => this.#touchHere(write), waiter).begin(),
+      new TouchRoute(this.#shared.node, write, (own) => this.#touchHere(own), waiter).begin(),
     );
     await linked?.tell(write, touched);
     return touched;

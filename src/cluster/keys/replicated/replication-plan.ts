@@ -15,6 +15,7 @@ import type { WriteBatch } from "../../../storage/store.ts";
 import { isChunkKey } from "../../local/buckets/chunk-bucket.ts";
 import type { HintStore } from "../../local/hints/hint-store.ts";
 import type { MintPlan } from "../../local/replica/replica.ts";
+import type { SecondOffer } from "../../local/replica/second-offer.ts";
 import type { SharedBatch } from "../../local/replica/shared-batch.ts";
 import type { ActingReplica, ReplicaSet } from "../../local/view/replica-set.ts";
 import type { SideEntry } from "../../peers/peer-messages.ts";
@@ -50,6 +51,9 @@ export class ReplicationPlan implements MintPlan {
   readAgeMs = 0;
   attempt: Attempt = ONLY_ATTEMPT;
   hasOlderReaders = false;
+  secondOffer: SecondOffer | undefined = undefined;
+  /** A replica has reported an earlier value that the write has not seen. */
+  hasMissedValue = false;
   readonly #hints: HintStore;
   #own: ActingReplica | undefined = undefined;
   #hintsInBatch = 0;

@@ -280,6 +280,7 @@ export class Replication implements Expiring {
     if (--this.#unrepliedCount === 0) this.#onReplied?.();
     if (reply.kind === "stored") {
       this.#lastHeard = replica.node;
+      this.#plan.hasMissedValue ||= reply.holdsUnseen === true;
       quorums.acknowledge(replica.name, replica.owner, reply.isDurable);
       this.#look();
       return;

@@ -14,6 +14,8 @@ import { type WriteRequest, ttlOfTouch } from "../../../quorum/operation.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { admitted } from "../../local/node/take-state.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
+import { mayBeOvertaken } from "../../local/replica/second-offer.ts";
+import { NO_NODES } from "../../peers/peer-messages.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
@@ -30,14 +32,14 @@ const NO_ACKS = { n: 0, ok: 0, primary: 0, hinted: 0, durable: 0 };
 /** A touch that updates overtake this often has an unknown outcome. */
 const EXTENSIONS_MAX = 16;
 
-/** The first replica has half of the time. Then this node runs the touch, because a second one does no harm. */
+/** The first replica has half of the time. Then this node runs the touch, because a second one changes no value. */
 export class TouchRoute extends WriteRoute {
-  readonly #touchHere: () => Promise<CoordinatedWrite>;
+  readonly #touchHere: (write: PendingWrite) => Promise<CoordinatedWrite>;
 
   constructor(
     node: LocalNode,
     write: PendingWrite,
-    touchHere: () => Promise<CoordinatedWrite>,
+    touchHere: (write: PendingWrite) => Promise<CoordinatedWrite>,
     waiter: Waiter<CoordinatedWrite>,
   ) {
     super(node, write, waiter);
@@ -51,7 +53,7 @@ export class TouchRoute extends WriteRoute {
   }
 
   protected decideHere(): void {
-    settle(this, this.#touchHere());
+    settle(this, this.#touchHere(this.write));
   }
 
   protected mayRepeat(): boolean {
@@ -90,7 +92,7 @@ export async function touchState(
   const state = node.data.answers.record(place, record, nowMs);
   const crdt = state.siblings.find(({ isMerged, isDeleted }) => isMerged && !isDeleted);
   if (crdt !== undefined && isTouchDue(crdt.expiresAtMs, ttlOfTouch(request), nowMs))
-    await update({ ...write, request: asUpdate(request, state.context) }).catch(unlessReplaced);
+    await update(asUpdate(write, record, state.context)).catch(unlessReplaced);
   // A state that only fallback nodes may hold is left to the check of the link.
   const isAtReplica = node.cluster.isOwner(place) || request.consistency.level === "EACH_QUORUM";
   const isSent = place.bucket.properties.links.length > 0 && isAtReplica && record.length > 0;
@@ -120,6 +122,7 @@ async function extended(
     // A value that has expired during the read is read again, because another touch may have extended it.
     if (record === before && touchedRecord(before, ttlMs, readAtMs) !== before) continue;
     if (record === before) return record;
+    expectUnchanged(write, before);
     await spreadState(shared, { place, record, write }, encodeState(record));
   }
   throw new HutchError(
@@ -132,9 +135,18 @@ async function extended(
  * A concurrent update may replace any part of a CRDT, so only a new dot keeps the expiry. The context makes its
  * coordinator fetch the parts that it lacks, which a fallback node cannot do.
  */
-function asUpdate(touch: WriteRequest, context: string): WriteRequest {
+function asUpdate(write: PendingWrite, record: Record, context: string): PendingWrite {
+  expectUnchanged(write, record);
+  const touch = write.request;
   const consistency = { ...touch.consistency, isSloppy: false, pw: touch.consistency.w };
-  return { ...touch, kind: "patch", value: NO_CHANGE, context, consistency };
+  const request: WriteRequest = { ...touch, kind: "patch", value: NO_CHANGE, context, consistency };
+  return { ...write, request, offeredHlc: 0, doubted: NO_NODES };
+}
+
+/** A second offer must not extend a write that has followed the first one, and has chosen its own expiry. */
+function expectUnchanged({ doubted, offeredHlc }: PendingWrite, record: Record): void {
+  if (doubted.length > 0 && record.some(({ counterMax }) => counterMax > offeredHlc))
+    throw mayBeOvertaken();
 }
 
 /** A put since the read wins. */

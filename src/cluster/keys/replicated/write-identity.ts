@@ -17,18 +17,33 @@ export function nameRoute({ ports }: LocalNode, write: PendingWrite): void {
     write.routeId = ports.random.u32();
 }
 
-/** Under last write wins, the timestamps order all versions. */
+/** Under last write wins, the timestamps order all versions, so only a second offer needs an id. */
 export function attemptOf(
   linked: LinkedClusters | undefined,
-  { place, request, routeId, mayBeStored = false }: PendingWrite,
+  write: PendingWrite,
   set: ReplicaSet,
 ): Attempt {
+  const { place, request, routeId, offeredHlc, mayBeStored = false } = write;
   const hasKey = request.idempotencyKey !== "";
   if ((!hasKey && routeId === 0) || !mayBeMintedTwice(request)) return ONLY_ATTEMPT;
   const { conflicts, links } = place.bucket.properties;
-  if (conflicts === "lww" || set.holders.length === 1) return ONLY_ATTEMPT;
+  if (set.holders.length === 1 || (conflicts === "lww" && offeredHlc === 0)) return ONLY_ATTEMPT;
   if (links.length > 0 && linked?.readWriteIds(place.bucket) !== true) return ONLY_ATTEMPT;
-  return { writeId: writeIdOf(hasKey ? hashOfKeyed(request) : routeId), isRepeat: mayBeStored };
+  const isRepeat = conflicts !== "lww" && (mayBeStored || (hasKey && hasSilentReplica(set)));
+  return { writeId: writeIdOf(nameOf(write)), isRepeat };
+}
+
+/**
+ * A balancer resends a request with all its headers, so a first attempt may have been stored by a replica that has died
+ * since. A coordinator that is not the first replica has passed over one.
+ */
+function hasSilentReplica(set: ReplicaSet): boolean {
+  return set.owners[0] !== set.view.self || !set.owners.every((owner) => set.isReachable(owner));
+}
+
+/** The word from which the write's id follows. */
+export function nameOf({ request, routeId }: PendingWrite): number {
+  return request.idempotencyKey === "" ? routeId : hashOfKeyed(request) >>> 0 || 1;
 }
 
 /** A client that uses its `Idempotency-Key` with another body or context has made another write. */

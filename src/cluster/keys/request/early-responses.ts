@@ -86,7 +86,9 @@ export class EarlyResponses {
     return {
       resolve: (answer) => {
         waiter.resolve(answer);
-        this.#advance(number, from, { isStored: answer.kind === "stored" });
+        // The coordinator may need a second round (`replicated/second-round.ts`).
+        const isStored = answer.kind === "stored" && answer.holdsUnseen !== true;
+        this.#advance(number, from, { isStored });
       },
       reject: (thrown) => waiter.reject(thrown),
     };

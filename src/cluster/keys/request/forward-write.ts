@@ -88,6 +88,8 @@ export class ForwardedWrite implements Waiter<PeerReply> {
       mayBeStored: this.#write.mayBeStored === true,
       savedHlc,
       routeId: this.#write.routeId,
+      offeredHlc: this.#write.offeredHlc,
+      doubted: this.#write.doubted,
       trace: request.trace,
     };
     this.#startedMs = this.#node.clock.monoMs();

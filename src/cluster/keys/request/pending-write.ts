@@ -1,9 +1,11 @@
 /** The types of a client's write in flight, and of its result. */
+import { hlcOfWallMs } from "../../../causality/hlc.ts";
+import type { NodeId } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { type WriteRequest, type WriteResult, dependsOnStored } from "../../../quorum/operation.ts";
-import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import type { Bucket, KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import type { CoordinatedReply, Forwarder } from "../../peers/peer-messages.ts";
+import { type CoordinatedReply, type Forwarder, NO_NODES } from "../../peers/peer-messages.ts";
 import type { KeyAnswer } from "../../local/replica/key-state.ts";
 import { unavailable } from "./errors.ts";
 
@@ -22,10 +24,14 @@ export interface PendingWrite {
   savedHlc?: number | undefined;
   /** The write may not be passed on: a replica that stands aside coordinates it anyway, and a strong one leads. */
   isLastResort?: boolean;
-  /** An earlier candidate of its route may have stored the write. Only a hint: a node of version 16 does not tell. */
+  /** An earlier candidate of its route may have stored the write. */
   mayBeStored?: boolean;
   /** The same at every coordinator that the route reaches (`replicated/write-identity.ts`); 0 for none. */
   routeId: number;
+  /** The forwarder's hybrid time at its first offer (`replica/second-offer.ts`); 0 for none. */
+  offeredHlc: number;
+  /** The candidates that may have stored the write since then. */
+  doubted: readonly NodeId[];
   forwarder?: Forwarder | undefined;
 }
 
@@ -52,6 +58,8 @@ export function pendingWrite(
     isLastResort: false,
     mayBeStored: false,
     routeId: 0,
+    offeredHlc: 0,
+    doubted: NO_NODES,
     forwarder: undefined,
   };
 }
@@ -64,6 +72,17 @@ export function isTooLateToMint(clock: Clock, write: PendingWrite): boolean {
 /** Throws if the forwarding node may have offered the write to another node by now. */
 export function expectMintInTime(clock: Clock, write: PendingWrite): void {
   if (isTooLateToMint(clock, write)) throw unavailable("write", 0, write.request.consistency.w);
+}
+
+/** Moves the hybrid clock up to the members' fastest wall clock, except in an `lww` or a linked bucket. */
+export function followFastestClock(
+  { clock, data, time }: NodeWith<"clock" | "data" | "time">,
+  { properties }: Bucket,
+  nowMs: number,
+): void {
+  if (properties.conflicts === "lww" || properties.links.length > 0) return;
+  const wallMs = time.fastest.wallMsAt(clock.monoMs());
+  if (wallMs >= nowMs + 1) data.replica.observe(hlcOfWallMs(wallMs));
 }
 
 /** Bounds a wait before anything is written, so that a slow disk does not hold the client past its deadline. */
@@ -114,13 +133,19 @@ export function mayBeMintedTwice(request: WriteRequest): boolean {
   return !dependsOnStored(request) && request.kind !== "patch";
 }
 
-/** The write as a later candidate gets it. A PATCH or a condition is still a first attempt after a certain refusal. */
-export function asRetry(write: PendingWrite, isInDoubt: boolean): PendingWrite {
+/**
+ * The write as a later candidate gets it. A PATCH or a condition is still a first attempt after a certain refusal.
+ *
+ * @param doubted the last candidate, if it may have stored the write
+ */
+export function asRetry(write: PendingWrite, doubted: NodeId | undefined): PendingWrite {
   const { request } = write;
+  const isListed = doubted !== undefined && write.offeredHlc !== 0;
   return {
     ...write,
     request: mayBeMintedTwice(request) ? { ...request, isFirstAttempt: false } : request,
-    mayBeStored: isInDoubt || write.mayBeStored === true,
+    mayBeStored: doubted !== undefined || write.mayBeStored === true,
+    doubted: isListed ? [...new Set(write.doubted).add(doubted)] : write.doubted,
   };
 }
 

@@ -19,7 +19,8 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import { isHealing, isRefusal } from "../../local/replica/replica-rules.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import { isPassedOn } from "../../peers/health/stand-aside.ts";
-import { PeerError } from "../../peers/peer-messages.ts";
+import { isStrongWrite } from "../../peers/forwarded-writes.ts";
+import { DOUBTED_MAX, NO_NODES, PeerError } from "../../peers/peer-messages.ts";
 import { timeoutForBytes } from "../../peers/transfer-time.ts";
 import { unavailable, writeIndeterminate } from "./errors.ts";
 import { ForwardedWrite, LOOK_MS } from "./forward-write.ts";
@@ -27,12 +28,13 @@ import {
   type CoordinatedWrite,
   type PendingWrite,
   asRetry,
+  followFastestClock,
   isTooLateToMint,
+  mayBeMintedTwice,
 } from "./pending-write.ts";
 
 /** Of one list of candidates, at most this many are asked. */
 export const CANDIDATES_MAX = 3;
-const NO_NODES: readonly NodeId[] = [];
 
 export abstract class WriteRoute implements Waiter<CoordinatedWrite> {
   protected readonly node: LocalNode;
@@ -151,9 +153,22 @@ export abstract class WriteRoute implements Waiter<CoordinatedWrite> {
     // After a suspend, it would replace the writes that have followed its first version, or the client's retry.
     if (isTooLateToMint(node.clock, write)) return this.fail(this.#refusal ?? this.unreached());
     if (candidate === node.id) return this.decideHere();
+    this.#dateFirstOffer();
     const attemptMs = timeoutForBytes(node.config.replicaTimeoutMs, write.request.value.length);
     const isOnly = !this.hasSuccessor || !this.mayRepeat(candidate, false);
     this.forward(candidate, leftMs, isOnly ? leftMs : Math.min(attemptMs, leftMs));
+  }
+
+  /** The leader of a strong key recognises a repeat by its `Idempotency-Key`. */
+  #dateFirstOffer(): void {
+    const { node, write } = this;
+    if (write.offeredHlc !== 0 || write.mayBeStored === true || !node.clusterVersion.isNewest)
+      return;
+    if (!mayBeMintedTwice(write.request) || isStrongWrite(write.request)) return;
+    const nowMs = node.nowMs();
+    // The writer's previous write must not look like a later one.
+    followFastestClock(node, write.place.bucket, nowMs);
+    write.offeredHlc = node.data.replica.clock.tick(nowMs);
   }
 
   resolve(written: CoordinatedWrite): void {
@@ -165,8 +180,10 @@ export abstract class WriteRoute implements Waiter<CoordinatedWrite> {
     const candidate = this.#candidates[this.#attempt++]!;
     if (thrown instanceof PeerError && thrown.outcome === "not-sent") return this.#skip(candidate);
     if (!this.#goesOn(candidate, thrown)) return this.fail(thrown);
-    this.write = asRetry(this.write, this.#doubt !== undefined);
-    this.#offer();
+    const isDoubted = thrown instanceof PeerError || thrown === this.#doubt;
+    this.write = asRetry(this.write, isDoubted ? candidate : undefined);
+    if (this.write.doubted.length < DOUBTED_MAX) this.#offer();
+    else this.fail(thrown);
   }
 
   #goesOn(candidate: NodeId, thrown: unknown): boolean {

@@ -41,6 +41,7 @@ class Merge implements Decision {
   readonly #tally: MergeTally | undefined;
   readonly #pausesBefore: number;
   #hasWaited = false;
+  holdsUnseen = false;
 
   constructor(
     node: LocalNode,
@@ -68,8 +69,14 @@ class Merge implements Decision {
     }
     const { side } = this.#message;
     if (side !== undefined) this.#node.cluster.claims.settle(side.key, durable);
-    if (durable === undefined) this.#waiter.resolve(this.#node.work.storedReply);
+    if (this.holdsUnseen) this.#reportUnseen(durable);
+    else if (durable === undefined) this.#waiter.resolve(this.#node.work.storedReply);
     else this.#node.work.storing.add(durable, this.#waiter);
+  }
+
+  #reportUnseen(durable: Promise<void> = Promise.resolve()): void {
+    const reply = { ...this.#node.work.storedReply, holdsUnseen: true } as const;
+    detour(durable, this.#waiter, () => this.#waiter.resolve(reply));
   }
 
   #whenReady(): Promise<void> | undefined {
@@ -117,6 +124,7 @@ class Merge implements Decision {
       isVerified,
       source,
       tally: this.#tally,
+      observer: purpose === "write" && node.clusterVersion.isNewest ? this : undefined,
     };
     return node.data.replica.merge(place, incoming, options, batches.before(place, record.length));
   }

@@ -20,6 +20,8 @@ export interface MergeOptions {
   readonly isHealing?: boolean;
   /** Counts the effects of this merge, including parts of it that are applied later. */
   readonly tally?: MergeTally | undefined;
+  /** Is told if the local state has an earlier value that the incoming one has not seen. */
+  readonly observer?: { holdsUnseen: boolean } | undefined;
 }
 
 export interface MergeTally {

@@ -29,6 +29,7 @@ import { decodeChange } from "../../../causality/change.ts";
 import { counterOf } from "../../../causality/causal-context.ts";
 import type { DecodedContext } from "../../../causality/context-token.ts";
 import { type Attempt, ONLY_ATTEMPT, withoutDuplicates } from "../../../causality/duplicates.ts";
+import { holdsEarlierUnseen } from "../../../causality/earlier-values.ts";
 import { type HybridClock, type Observation, hlcOfWallMs } from "../../../causality/hlc.ts";
 import { collapse } from "../../../causality/lww.ts";
 import { siblingCount } from "../../../causality/pieces.ts";
@@ -79,6 +80,7 @@ import {
 } from "./replica-rules.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import { type StoredSide, hasRival, wasAccepted, withReceipt } from "./rival-writes.ts";
+import { type SecondOffer, decideToKeep, firstVersionIn } from "./second-offer.ts";
 import type { SharedBatch } from "./shared-batch.ts";
 import { type WriteDecision, type WriteSetting, decideWrite } from "./write-decision.ts";
 
@@ -93,6 +95,7 @@ export interface MintPlan extends WritePlan {
   readonly readAgeMs?: number;
   readonly attempt?: Attempt;
   readonly hasOlderReaders?: boolean;
+  readonly secondOffer?: SecondOffer | undefined;
   /** The write has a condition, which the other replicas check too (`rival-writes.ts`). */
   readonly isConditional?: boolean;
   /** The batch that the write shares with others. The plan then adds nothing to it. */
@@ -222,6 +225,14 @@ export class Replica {
       if (!holds(condition, current)) return this.refuse(preconditionFailed(current), stored);
     }
     const setting = this.settingOf(before, place, context, nowMs, plan);
+    const { secondOffer } = plan;
+    const own = secondOffer && firstVersionIn(before, secondOffer, plan.attempt?.writeId ?? 0);
+    if (own instanceof HutchError) return this.refuse(own, stored);
+    if (own !== undefined) {
+      const keeping = decideToKeep(before, own, secondOffer!, setting);
+      const ofOwn = { ...setting, actor: own.actor };
+      return this.carryOut(place, request, keeping, ofOwn, retryKey, plan, stored);
+    }
     const decide = request.kind === "patch" ? decideChange : decideWrite;
     const decision = refusalOverCrdt(before, request, setting) ?? decide(before, request, setting);
     const kept = decision instanceof HutchError ? before : decision.after;
@@ -287,8 +298,9 @@ export class Replica {
     { bucket }: KeyPlace,
     context: DecodedContext | undefined,
     nowMs: number,
-    { actor = this.name.actor, attempt = ONLY_ATTEMPT, hasOlderReaders = false }: MintPlan,
+    plan: MintPlan,
   ): UpdateSetting {
+    const { actor = this.name.actor, attempt = ONLY_ATTEMPT, hasOlderReaders = false } = plan;
     const held = entryOf(before, actor)?.counterMax ?? 0;
     const claimed = context === undefined ? 0 : counterOf(context, actor);
     const counter = this.clock.tick(nowMs, Math.max(held, claimed));
@@ -298,7 +310,7 @@ export class Replica {
     const settledHlc = isLinked ? 0 : hlcOfWallMs(this.limits.horizon.settledMs(nowMs));
     // A fallback node forgets its parts when it has handed them off.
     const holder = actor === this.name.actor ? actor : undefined;
-    return {
+    const setting = {
       properties,
       context,
       actor,
@@ -309,13 +321,15 @@ export class Replica {
       attempt,
       hasOlderReaders,
     };
+    const offer = plan.secondOffer;
+    return offer === undefined ? setting : { ...setting, hlc: offer.offeredHlc + 1 };
   }
 
   private carryOut(
     place: KeyPlace,
     request: WriteRequest,
     { after, seen, seenHlc, conflictDropped, isUnread, counter }: WriteDecision,
-    { actor, nowMs }: WriteSetting,
+    { actor, nowMs, counter: offeredCounter }: WriteSetting,
     retryKey: Uint8Array | undefined,
     plan: MintPlan,
     stored: StoreRead | undefined,
@@ -341,7 +355,7 @@ export class Replica {
       plan.shared?.add(place, stored?.value, encoded, side, true) ??
       this.writer.write(place, stored?.value, encoded, side, plan);
     const counts = plan.shared?.countsFor(this.counters) ?? this.counters;
-    counts.minted++;
+    if (counter >= offeredCounter) counts.minted++;
     counts.conflictsDropped += conflictDropped;
     if (isUnread) counts.replacedUnread++;
     return { kind: "minted", answer, context, record, encoded, side, durable, result: EMPTY_BYTES };
@@ -552,6 +566,8 @@ export class Replica {
     const merged = merge(before, incoming);
     const joined = withoutDuplicates(merged);
     const after = place.bucket.properties.conflicts === "lww" ? collapse(joined) : joined;
+    if (options.observer !== undefined && valueCount(after) > 1)
+      options.observer.holdsUnseen = holdsEarlierUnseen(after, incoming);
     const isIncoming = stored === undefined ? after === merged : isSameValue(after, incoming);
     const bytes = (isIncoming ? options.encoded : undefined) ?? this.encode(after);
     if (stored !== undefined && options.side === undefined && equalBytes(bytes, stored.value))

@@ -39,17 +39,11 @@ test("writes without a context through different nodes leave one value on every 
   for (const owner of nodes.slice(0, 3)) expect(owner.stored("k")).toEqual(["v4"]);
 });
 
-test("a write with a context is coordinated by the serving replica that received it", () => {
+test("a write with a context is coordinated by the first replica too", () => {
   const [a, b, c, d] = start(4);
   a.put("k", "1");
-  for (const node of [b, c]) {
-    const { context } = node.get("k");
-    node.put("k", "2", { context });
-    expect(node.clients.keys.counters.minted).toBe(1);
-  }
-  const { context } = d.get("k");
-  d.put("k", "3", { context });
-  expect(a.clients.keys.counters.minted).toBe(2);
+  for (const node of [b, c, d]) node.put("k", "3", { context: node.get("k").context });
+  expect(a.clients.keys.counters.minted).toBe(4);
   expect(d.values("k")).toEqual(["3"]);
 });
 
@@ -190,12 +184,13 @@ test.each([
 });
 
 test.each(["lost", "cut", "mute", "garbage"])(
-  "after a coordinator that is %s the next one assigns the version, and readers see one value",
+  "after a coordinator that is %s the write has one version",
   (fault) => {
     const [a, b, , d] = start(4);
     cluster.intercept = every("coordinate", fault, a);
     d.put("k", "v");
-    expect(b.clients.keys.counters.minted).toBe(1);
+    const minted = [a, b].map(({ clients }) => clients.keys.counters.minted);
+    expect(minted).toEqual(fault === "lost" ? [0, 1] : [1, 0]);
     cluster.intercept = undefined;
     cluster.pass(1000);
     expect(d.values("k", { level: "ALL" })).toEqual(["v"]);

@@ -120,6 +120,15 @@ describe("a repetition", () => {
   });
 });
 
+/** The other replicas stand aside meanwhile, so `node` coordinates the delete. */
+function deleteAt(node: ScriptedNode, context: string): void {
+  const { cluster: known, view } = node.local;
+  for (const other of view.others)
+    known.aside.set(other, { untilMs: node.local.clock.monoMs() + 1 });
+  node.delete("k", { context });
+  cluster.pass(5);
+}
+
 describe("beside values that were written whole", () => {
   test("a deletion takes all that its context covers, also on an owner that has missed some of it", () => {
     const [a, b, c] = start(3);
@@ -130,7 +139,7 @@ describe("beside values that were written whole", () => {
     patched(a, { increment: 2 });
     const { context } = b.get("k");
     cluster.intercept = isLost(c, a);
-    c.delete("k", { context });
+    deleteAt(c, context);
     cluster.intercept = isLost(a, c);
     expect(patched(a, { increment: 3 })).toEqual(["10"]);
     cluster.intercept = undefined;
@@ -145,7 +154,7 @@ describe("beside values that were written whole", () => {
     patched(a, { increment: 7 });
     const { context } = a.get("k", { level: "ONE" });
     cluster.intercept = isLost(c, a);
-    c.delete("k", { context });
+    deleteAt(c, context);
     cluster.intercept = isLost(a, c);
     expect(patched(a, { increment: 3 })).toEqual(["10"]);
     cluster.intercept = undefined;

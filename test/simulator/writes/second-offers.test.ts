@@ -1,0 +1,9 @@
+/** A second offer undoes no later write, and one writer gets no siblings. */
+import { expect, test } from "bun:test";
+import { freshSeeds } from "../../support/fresh-seeds.ts";
+import { SECOND_OFFER_SCENARIOS } from "./second-offers.scenes.ts";
+
+const seed = freshSeeds(1)[0]!;
+
+for (const [name, run] of Object.entries(SECOND_OFFER_SCENARIOS))
+  test(`${name}: seed ${seed}`, () => expect(run(seed)).toBe(""));
