@@ -19,6 +19,7 @@ export const FINDING_CODES = [
   "removal-setting-missing",
   "removed-automatically",
   "versions-differ",
+  "upgrade-unfinished",
   "tokens-differ",
   "cluster-keys-differ",
   "certificate-expired",
@@ -83,12 +84,21 @@ export const NOTE_CODES = [
   "dc-doubtful",
   "peer-authority-missing",
   "join-staged",
+  "link-older",
   "redis-writes-refused",
 ] as const;
 
 /** What may be deliberate. It is no finding, because `hutch doctor` of every release exits with 1 for those. */
 export const NOTE = FINDING.omit({ severity: true }).extend({ code: z.enum(NOTE_CODES) });
 export type Note = ReportOf<typeof NOTE>;
+
+/** The cluster version as one node knows it. Versions are named by their releases. */
+export interface VersionState {
+  readonly current: string;
+  readonly newest: string;
+  /** The members that run an older release, or whose release is not known. */
+  readonly heldBackBy: readonly string[];
+}
 
 /** A member of the newest layout. */
 export interface MemberAddress {
@@ -131,6 +141,9 @@ export const FINDINGS = z.object({
   readOnlyBuckets: TEXTS.exactOptional(),
   /** The nodes that were checked, by version; the most common version is first. */
   versions: z.array(z.object({ version: TEXT, nodes: TEXTS })),
+  clusterVersion: TEXT.exactOptional().describe(
+    "The release whose messages, options and formats the cluster uses. It rises at the end of an upgrade.",
+  ),
   pointAgeMs: NUMBER.exactOptional().describe("The age of the newest recovery point."),
 });
 export type FindingsReport = ReportOf<typeof FINDINGS>;

@@ -77,6 +77,9 @@ export const LINK = z.object({
   unpaired: TEXTS.exactOptional().describe(
     "The clusters that are linked to only one end of this link.",
   ),
+  olderVersion: TEXT.exactOptional().describe(
+    "The lowest cluster version at the other end or beyond it, if that is not the newest one.",
+  ),
   addresses: TEXTS,
   /**
    * `waiting`: the other cluster does not name this one. `copying`: the first check has not finished. `incomplete`: the

@@ -33,6 +33,7 @@ import { type Hello, VERSIONS } from "../cluster/peers/peer-protocol.ts";
 import { NO_CLUSTER } from "../cluster/peers/peer-refusal.ts";
 import { PeerServer } from "../cluster/peers/peer-server.ts";
 import { traceAnswer } from "../cluster/peers/peer-trace.ts";
+import type { ClusterView } from "../cluster/local/view/cluster-view.ts";
 import { firstView } from "../cluster/local/view/first-view.ts";
 import { ViewHolder } from "../cluster/local/view/view-holder.ts";
 import type { Config } from "../config.ts";
@@ -83,7 +84,7 @@ export class ClusterBootstrap implements PeerHandler {
       logger,
       handler: this,
       compression: ports.compression,
-      hello,
+      hello: () => this.#answeringHello(),
       nameOf,
       isDuplicate: (node, incarnation) =>
         this.#cluster?.membership.duplicates.isDuplicate(node, incarnation) ?? false,
@@ -106,6 +107,17 @@ export class ClusterBootstrap implements PeerHandler {
       nodeId: id,
       incarnation: this.#cluster?.view.incarnationOf(id) ?? generation * REFUTATIONS,
     };
+  }
+
+  /** A founder learns of a simulated node of the previous release from this, and the members from gossip. */
+  #answeringHello(): Hello {
+    const hello = this.#hello();
+    if (!this.#isSimulatedOlder || this.#directory.identity.isFormed) return hello;
+    return { ...hello, versions: { min: VERSIONS.min, max: VERSIONS.min } };
+  }
+
+  get #isSimulatedOlder(): boolean {
+    return (this.#ports.parameters?.announcedVersion ?? VERSIONS.max) < VERSIONS.max;
   }
 
   handle(request: PeerRequest, sender: Sender, budgetMs: number, waiter: Waiter<PeerReply>): void {
@@ -135,7 +147,12 @@ export class ClusterBootstrap implements PeerHandler {
     if (this.#directory.identity.isFormed) return undefined;
     const formed = await this.#formation.find(this.#ports.onSeedsMissing);
     this.#directory.form({ ...formed, q: formed.layouts.newest.q });
+    if (formed.isNewest) this.#beginAtNewestVersion();
     return formed;
+  }
+
+  #beginAtNewestVersion(): void {
+    if (!this.#isSimulatedOlder) this.#directory.refusePeersBefore(VERSIONS.max);
   }
 
   /**
@@ -181,8 +198,10 @@ export class ClusterBootstrap implements PeerHandler {
         "Cannot start: the list of the cluster's other nodes is lost with what was damaged; pass " +
           "--seeds with the peer address of another node",
       );
-    if (seeds.length === 0)
+    if (seeds.length === 0) {
+      this.#beginAtNewestVersion();
       return LayoutState.first(assignLayout({ version: 1, q: identity.q, n, members: [self] }));
+    }
     const { clusterId, layouts } = await this.#formation.find();
     if (hex(clusterId) !== hex(identity.clusterId))
       throw new HutchError(
@@ -225,6 +244,7 @@ export class ClusterBootstrap implements PeerHandler {
     this.#cluster = cluster;
     local.events.slept.on(() => this.#server.dropAllLinks());
     local.events.paused.on(() => this.#server.dropQueued());
+    local.events.versionRaised.on(() => this.#dropOlderLinks(local.view));
     const noteCluster = (): void => {
       const { newest, members } = cluster.layouts.current;
       directory.noteCluster({
@@ -236,6 +256,17 @@ export class ClusterBootstrap implements PeerHandler {
     noteCluster();
     local.events.viewChanged.on(noteCluster);
     return cluster;
+  }
+
+  /**
+   * A node that is joining, or has just gone back, may have opened a link before the cluster version rose. One that has
+   * left keeps its links, over which it learns that.
+   */
+  #dropOlderLinks({ state }: ClusterView): void {
+    const isOlder = (node: NodeId, version: number): boolean =>
+      version < VERSIONS.max && !state.removed.has(node);
+    this.#server.dropLinks(isOlder);
+    this.#peers.dropLinks(isOlder);
   }
 
   defineMetrics(metrics: Metrics): void {

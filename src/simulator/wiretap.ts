@@ -55,7 +55,7 @@ function heard(events: LinkEvents, tap: Tap, onMessage: OnBody): LinkEvents {
 }
 
 function tell(message: Uint8Array, tap: Tap, onMessage: OnBody): void {
-  const frames = new FrameReader(message, VERSIONS.max);
+  const frames = new FrameReader(message, message[0] ?? VERSIONS.max);
   while (frames.next()) {
     const body = frames.isReply ? frames.readReply() : frames.readRequest(zstdCompression);
     if (body === undefined) continue;

@@ -20,6 +20,7 @@ const ask: fc.Arbitrary<message.LinkAsk> = fc.oneof(
     states: fc.array(fc.record({ key, record: bytes }), { maxLength: 3 }),
   }),
   fc.record({ kind: fc.constantFrom("touches" as const, "ids" as const) }),
+  fc.record({ kind: fc.constant("version" as const), covered: fc.array(id, { maxLength: 3 }) }),
   fc.record({ kind: fc.constant("read" as const), key }),
   fc.record({ kind: fc.constant("forget" as const), keys: fc.array(offered, { maxLength: 3 }) }),
 );
@@ -56,6 +57,12 @@ export const LINK_DECODERS: readonly Decoder[] = [
     fc.record({ cluster: id, readAtMs: whole, ask }),
   ),
   row("support of touches", "link-messages.ts IS_ABLE", message.IS_ABLE, fc.boolean()),
+  row(
+    "version of a linked cluster",
+    "link-messages.ts LINKED_VERSION",
+    message.LINKED_VERSION,
+    fc.nat(255),
+  ),
   row("greeting", "link-messages.ts GREETING", message.GREETING, greeting),
   row(
     "words on offered states",
@@ -93,7 +100,14 @@ export const LINK_DECODERS: readonly Decoder[] = [
     "cursors of a link",
     "link-cursors.ts CURSORS",
     CURSORS,
-    fc.record({ cluster: id, since: whole, first: whole, all: whole, wholeDueMs: whole }),
+    fc.record({
+      cluster: id,
+      since: whole,
+      first: whole,
+      all: whole,
+      wholeDueMs: whole,
+      linkedVersion: fc.uint8Array({ maxLength: 1 }),
+    }),
   ),
   decoder({
     name: "file of link tokens",

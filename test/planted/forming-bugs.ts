@@ -1,10 +1,11 @@
-/** Mistakes by which nodes form two clusters, or none. */
+/** Mistakes by which nodes form two clusters or none, or use a version that one of them cannot read. */
 import type { PlantedBug } from "./bugs.ts";
 import { bugOfTest } from "./one-edit.ts";
 
 const CLAIM = "cluster/membership/founding-claim";
 const FORMATION = "cluster/membership/formation";
 const GUARD = "cluster/membership/lost-directory-guard";
+const VERSION_TESTS = "simulator/layout/cluster-version.test.ts";
 
 export const FORMING: readonly PlantedBug[] = [
   bugOfTest(
@@ -59,7 +60,7 @@ export const FORMING: readonly PlantedBug[] = [
     "founder-calls-nobody",
     "The first layout has every node that has asked, whether or not it can be called.",
     ["forming", "uncallableAmongFounders"],
-    [FORMATION, "return known.filter(({ id }) => responding.has(id));", "return known;"],
+    [FORMATION, "= known.filter(({ id }) => responding.has(id));", "= known;"],
   ),
   bugOfTest(
     "newcomer-admits-itself",
@@ -70,5 +71,27 @@ export const FORMING: readonly PlantedBug[] = [
       "view.isMember ? this.admission.candidates() : []",
       "this.admission.candidates()",
     ],
+  ),
+  bugOfTest(
+    "unknown-version-upgraded",
+    "A member whose version is not known counts as upgraded.",
+    [VERSION_TESTS, "has stayed down since a whole stop"],
+    [
+      "cluster/local/node/cluster-version",
+      "announcedIn(record)) ?? 0",
+      "announcedIn(record)) ?? Infinity",
+    ],
+  ),
+  bugOfTest(
+    "older-founder-ignored",
+    "A new cluster begins at the newest version although a founding member is older.",
+    [VERSION_TESTS, "an older founding member is waited for"],
+    ["cluster/membership/formation", ".every(({ max }) =>", ".some(({ max }) =>"],
+  ),
+  bugOfTest(
+    "third-cluster-ignored",
+    "A linked cluster reports its own version, although an older one lies beyond it.",
+    [VERSION_TESTS, "has the lowest version of its clusters: a chain"],
+    ["cluster/links/link-versions", "beyond.map((far) => versionOf(far, further))", "[]"],
   ),
 ];

@@ -91,11 +91,11 @@ export const TOUCH: readonly PlantedBug[] = [
   }),
   bug(
     "touch-beside-an-older-cluster",
-    "A link comes up although the other cluster would ignore a touch.",
+    "A link comes up although the other cluster runs a release before the previous one.",
     "waitsForALinkedCluster",
     {
       file: "cluster/links/far-cluster.ts",
-      find: "if (!this.#mergesTouches)",
+      find: "if (this.isOlder && this.version < VERSIONS.min)",
       replace: "if (false)",
     },
   ),

@@ -1,4 +1,4 @@
-/** Write ids beside the program of the previous release, which cannot read them: in one cluster, and over a link. */
+/** Write ids beside the program of the previous release: in one cluster, and over a link. */
 import { expect } from "bun:test";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -56,16 +56,15 @@ async function replaceDuplicate(cluster: ClusterProcess, bucket: string, prefix:
 }
 
 testUnless(lackingHistory(RELEASE))(
-  "a duplicate goes with its write once no member and no linked cluster runs the previous release",
+  "a duplicate goes with its write beside a member or a linked cluster of the previous release",
   () =>
     withDirectory(async (directory) => {
       const released = await checkOut(RELEASE, join(directory, "released"));
       const programs = NODES.map(() => released);
-      let farProgram = released;
       mkdirSync(join(directory, "far"));
       const far = await ClusterProcess.start(1, join(directory, "far"), {
         args: ["--cluster", "far"],
-        checkoutOf: () => farProgram,
+        checkoutOf: () => released,
       });
       let cluster: ClusterProcess | undefined;
       const link = (bucket: string) =>
@@ -91,33 +90,10 @@ testUnless(lackingHistory(RELEASE))(
         await untilAllUp(cluster);
         expect((await link("linked")).exitCode).toBe(0);
         for (const index of [0, 1]) await upgrade(index);
-        await expectAfterDuplicate("b", "mixed", "new and twice");
+        await expectAfterDuplicate("b", "mixed", "new");
 
         await upgrade(2);
-        await expectAfterDuplicate("b", "upgraded", "new");
-        await expectAfterDuplicate("linked", "older", "new and twice");
-        expect((await link("b")).stderr).toContain("a node there runs an older version");
-        // The addresses of the existing link may still change.
-        const body = JSON.stringify({
-          links: [`${far.url(0)},${far.url(0).replace("127.0.0.1", "localhost")}`],
-        });
-        const moved = await fetch(`${cluster.url(0)}/v1/buckets/linked`, { method: "PATCH", body });
-        expect([moved.status, await moved.text()]).toEqual([200, expect.any(String)]);
-
-        await far.kill(0, "SIGTERM");
-        farProgram = ROOT;
-        await far.restart(0);
-        const links = async () => (await hutch(["links", "--url", cluster.url(0)])).exitCode;
-        await until("the link is up again", links, (exitCode) => exitCode === 0);
-        await cluster.kill(0, "SIGTERM");
-        await cluster.restart(0);
-        await untilAllUp(cluster);
-        await until("the link is up again", links, (exitCode) => exitCode === 0);
-        await expectAfterDuplicate("linked", "both", "new");
-
-        await cluster.kill(2, "SIGTERM");
-        programs[2] = released;
-        await expect(cluster.restart(2)).rejects.toThrow("its format 3 is newer");
+        await expectAfterDuplicate("linked", "older", "new");
       } finally {
         await Promise.all([cluster?.stop(), far.stop()]);
       }

@@ -3,6 +3,7 @@ import { expect } from "bun:test";
 import { join } from "node:path";
 import { Site, seedsOf } from "../e2e/set-up/site.ts";
 import { withDirectory } from "../harness/node-process.ts";
+import { ROOT } from "../harness/pages.ts";
 import { testUnless } from "../harness/skips.ts";
 import { checkOut, lackingHistory } from "./program.ts";
 import { PREVIOUS_RELEASE as LAST } from "./releases.ts";
@@ -33,12 +34,13 @@ testUnless(lackingHistory(LAST))(
   () =>
     withSite(async (site, checkout) => {
       const [n1, n2] = site.machines(2);
-      n2!.checkout = checkout;
+      n1!.checkout = n2!.checkout = checkout;
       await n1!.start();
       await n2!.start({ seeds: n1!.peer });
       await site.settled([n1!, n2!]);
       await n1!.stop();
       n1!.moveDataAway();
+      n1!.checkout = ROOT;
       await n1!.launch().logged(/cluster of one/);
       expect(await n1!.process.exited).toBe(78);
     }),

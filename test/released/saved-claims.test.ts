@@ -1,4 +1,4 @@
-/** The previous release opens a directory with saved claims, and its generation voids them. */
+/** The previous release opens a directory with saved claims, and passes them on. */
 import { expect } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { PREVIOUS_RELEASE as RELEASE } from "./releases.ts";
 const [ASKED, STOPPED, RESTARTED] = [0, 1, 2];
 
 testUnless(lackingHistory(RELEASE))(
-  "an increment without the mark passes after a clean restart, but not after one through the previous release",
+  "an increment without the mark passes after a clean restart, also after one through the previous release",
   () =>
     withDirectory(async (directory) => {
       const released = await checkOut(RELEASE, join(directory, "released"));
@@ -42,7 +42,7 @@ testUnless(lackingHistory(RELEASE))(
           expect(await statusAfter(ROOT)).toBe(200);
           await cluster.restart(STOPPED);
           await untilAllUp(cluster);
-          expect(await statusAfter(released, ROOT)).toBe(504);
+          expect(await statusAfter(released, ROOT)).toBe(200);
         },
         { args: ["--partitions", "16", "--gossip-interval", "1s"], checkoutOf },
       );

@@ -10,8 +10,8 @@ import { ROOT } from "../harness/pages.ts";
 import { checkOut, lackingHistory } from "./program.ts";
 import { testUnless } from "../harness/skips.ts";
 
-const RELEASES = ["27fe801", "61f98ba"];
-const BOTH_WAYS = /0\.12\.0 first, or stop the whole cluster/;
+const RELEASES = ["27fe801", "a0f852b"];
+const BOTH_WAYS = /0\.13\.0 first, or stop the whole cluster/;
 const GC_DELAY_MS = 5000;
 const TIMES = { "request-timeout-max": "2s", "hint-ttl": "2s", "drift-max": "500ms" };
 const ARGS = [

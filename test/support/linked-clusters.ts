@@ -20,7 +20,7 @@ export class LinkedClusters {
     names: readonly string[] = ["eu", "us"],
     flags: Flags = {},
     nodes = 3,
-    parameters: Partial<NodeParameters> = {},
+    parametersOf: (name: string) => Partial<NodeParameters> = () => ({}),
   ) {
     const jobs = createNodeJobs(zstdCompression);
     this.world = new SimWorld(seed, { jobs });
@@ -31,7 +31,10 @@ export class LinkedClusters {
         nodes,
         prefix: name,
         basePort: 7101 + 200 * at,
-        ports: (machine) => ({ outbound: calls.outboundOf(machine), parameters }),
+        ports: (machine) => ({
+          outbound: calls.outboundOf(machine),
+          parameters: parametersOf(machine.name),
+        }),
         flags: { cluster: name, linkCheckMs: "5s", ...flags },
       });
       calls.add(side);

@@ -10,11 +10,12 @@ const DOCTOR_INDENT = 9;
 const TEXT_WIDTH_MAX = 100;
 
 /** The lines for the head of `hutch status`. */
-export function briefFindingLines({ findings, versions }: FindingsReport, width: number): string[] {
+export function briefFindingLines(report: FindingsReport, width: number): string[] {
+  const { findings, versions } = report;
   return [
     ...(versions.length === 0
       ? []
-      : labelled("version", versionsText(versions), STATUS_INDENT, width)),
+      : labelled("version", versionsText(report), STATUS_INDENT, width)),
     ...findings.flatMap(({ severity, message }) =>
       labelled(severity, message, STATUS_INDENT, width),
     ),
@@ -46,8 +47,9 @@ function readOnlyLines(report: FindingsReport): string[] {
   ];
 }
 
-function findingLines({ findings, notes = [], versions }: FindingsReport, width: number): string[] {
-  const checked = versions.length === 0 ? "" : ` Checked ${versionsText(versions)}.`;
+function findingLines(report: FindingsReport, width: number): string[] {
+  const { findings, notes = [], versions } = report;
+  const checked = versions.length === 0 ? "" : ` Checked ${versionsText(report)}.`;
   const noted = notes.length === 0 ? "" : ` ${counted(notes.length, "note")}.`;
   const problems = findings.filter(({ severity }) => severity === "problem").length;
   const total = `${counted(problems, "problem")}, ${counted(findings.length - problems, "warning")}.`;
@@ -73,10 +75,11 @@ function entryLines(
 }
 
 /** The counts show when some nodes were not checked. */
-function versionsText(versions: FindingsReport["versions"]): string {
-  return versions
-    .map(({ version, nodes }) => `hutch ${version} on ${counted(nodes.length, "node")}`)
-    .join(", ");
+function versionsText({ versions, clusterVersion }: FindingsReport): string {
+  return [
+    ...versions.map(({ version, nodes }) => `hutch ${version} on ${counted(nodes.length, "node")}`),
+    ...(clusterVersion === undefined ? [] : [`cluster version ${clusterVersion}`]),
+  ].join(", ");
 }
 
 /** Wraps the text beside its label. A command in backticks stays on one line. */

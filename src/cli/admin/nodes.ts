@@ -143,7 +143,7 @@ export function statusLines(answer: StatusAnswer, width: number, isAll = false):
     ...pointLines(answer),
     ...transferLines(answer, LABEL_PLACES),
     ...strainLines(nodes, isAll),
-    ...briefFindingLines({ findings, versions }, width),
+    ...briefFindingLines({ ...answer, findings, versions }, width),
     "",
     ...nodeTableLines(columns, nodes, width, {
       isAll,

@@ -11,14 +11,16 @@
  */
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { attempt, messageOf } from "../../base/errors.ts";
-import { equalBytes, hex, utf8Text } from "../../base/bytes.ts";
+import { EMPTY_BYTES, equalBytes, hex, utf8Text } from "../../base/bytes.ts";
 import type { Outbound } from "../../ports/outbound.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import { Routine } from "../peers/pacing/routine.ts";
+import { VERSIONS } from "../peers/peer-protocol.ts";
 import {
   GREETING,
   type Greeting,
   LINKED_COPY,
+  LINKED_VERSION,
   LINK_QUESTION,
   type LinkAsk,
   type LinkOutcome,
@@ -26,11 +28,15 @@ import {
   type LinkedState,
   IS_ABLE,
   type Offered,
+  UNKNOWN_VERSION,
   linkOutcomes,
   linkWords,
+  names,
 } from "./link-messages.ts";
 
-type NodeParts = NodeWith<"identity" | "config" | "clock" | "logger" | "buckets" | "nowMs">;
+type NodeParts = NodeWith<
+  "identity" | "config" | "clock" | "logger" | "buckets" | "clusterVersion" | "nowMs"
+>;
 
 const GREET_EVERY_MS = 2000;
 const GREET_TIMEOUT_MS = 3000;
@@ -51,10 +57,8 @@ export class FarCluster {
   state: FarState = "waiting";
   /** The reason why the link is refused or down; "" otherwise. */
   why = "";
-  /** The cluster has said so. A release before 0.5.0 would ignore the later expiry of a touch. */
-  #mergesTouches = false;
-  /** The cluster has said so, and then cannot go back to a release that does not. */
-  readsWriteIds = false;
+  /** The lowest cluster version of that cluster and of those beyond it, as it has last said. */
+  version: number = UNKNOWN_VERSION;
   /** Called when the link comes up. */
   onUp: () => void = () => undefined;
   /** Called after each successful greeting while the link is up. */
@@ -109,8 +113,7 @@ export class FarCluster {
       try {
         const answer = await this.#ask({ kind: "greet", looks }, GREET_TIMEOUT_MS);
         const greeting = GREETING.decode(answer);
-        this.#mergesTouches ||= await this.#isAbleTo("touches");
-        this.readsWriteIds ||= await this.#isAbleTo("ids");
+        await this.#learnVersion(greeting);
         this.#met(greeting);
         return greeting;
       } catch (thrown) {
@@ -122,8 +125,28 @@ export class FarCluster {
     return undefined;
   }
 
-  async #isAbleTo(kind: "touches" | "ids"): Promise<boolean> {
-    return IS_ABLE.decode(await this.#ask({ kind }, GREET_TIMEOUT_MS));
+  /** Until that cluster names this one, it may still link the bucket to an older one. */
+  async #learnVersion(greeting: Greeting): Promise<void> {
+    const { identity, clusterVersion } = this.#node;
+    if (this.version >= clusterVersion.current) return;
+    const version = await this.askVersion([identity.clusterId], GREET_TIMEOUT_MS);
+    const isLasting = version < VERSIONS.max || names(greeting, identity.clusterId);
+    this.version = isLasting ? version : UNKNOWN_VERSION;
+  }
+
+  /** Rejects with `FarFailure` or `DecodeError`. */
+  async askVersion(covered: readonly Uint8Array[], timeoutMs: number): Promise<number> {
+    const answer = await this.#ask({ kind: "version", covered }, timeoutMs);
+    if (answer.length > 0) return LINKED_VERSION.decode(answer);
+    if (this.version === VERSIONS.min) return VERSIONS.min;
+    // The question also ends the way back of a single node of 0.13.0.
+    const readsIds = await this.#ask({ kind: "ids" }, timeoutMs);
+    return readsIds.length > 0 && IS_ABLE.decode(readsIds) ? VERSIONS.min : VERSIONS.min - 1;
+  }
+
+  /** True if it has said that it, or a cluster beyond it, lacks the newest version. */
+  get isOlder(): boolean {
+    return this.version !== UNKNOWN_VERSION && this.version < VERSIONS.max;
   }
 
   #met(greeting: Greeting): void {
@@ -132,15 +155,15 @@ export class FarCluster {
     if (why !== "") return this.#become("refused", why);
     this.#known ??= greeting.cluster.slice();
     const { identity } = this.#node;
-    const namesUs = greeting.links.some((id) => equalBytes(id, identity.clusterId));
+    const namesUs = names(greeting, identity.clusterId);
     this.#become(namesUs ? "up" : "waiting", "");
     if (namesUs && !this.greetings.isStopped) this.onMet();
   }
 
   /** The reason why the two buckets cannot be linked; "" if they can. */
   #objection({ cluster, conflicts, nowMs }: Greeting): string {
-    if (!this.#mergesTouches)
-      return "a member of it runs a release before 0.5.0; upgrade or remove that member";
+    if (this.isOlder && this.version < VERSIONS.min)
+      return "a member of it runs a release before 0.13.0, or has been down since; upgrade or remove that member";
     const { identity, config, buckets } = this.#node;
     if (equalBytes(cluster, identity.clusterId))
       return "it is this cluster, or a copy of it; link to a cluster that was created separately";
@@ -209,8 +232,8 @@ export class FarCluster {
       const post = this.#outbound.post(origin, path, question, timeoutMs);
       const { status, body } = await this.#whileUp(post);
       if (status === 200) return body;
-      if (status === 400 && (ask.kind === "touches" || ask.kind === "ids"))
-        return IS_ABLE.encode(false);
+      // An older release does not know the question.
+      if (status === 400 && (ask.kind === "version" || ask.kind === "ids")) return EMPTY_BYTES;
       throw new FarFailure(`${origin} responds with ${status}${reasonFor(status, origin, body)}`);
     } catch (thrown) {
       // A concurrent request may have switched the address already.

@@ -10,6 +10,7 @@ import {
   GREETING,
   type Greeting,
   LINKED_COPY,
+  LINKED_VERSION,
   LINK_QUESTION,
   type LinkOutcome,
   type LinkQuestion,
@@ -19,6 +20,7 @@ import {
   linkWords,
 } from "./link-messages.ts";
 import type { LinkTable } from "./link-table.ts";
+import type { LinkVersions } from "./link-versions.ts";
 import type { OwnersWord } from "./owners-word.ts";
 
 type NodeParts = NodeWith<
@@ -33,6 +35,7 @@ export class LinkAnswers {
   readonly #collector: TombstoneCollector;
   readonly #owners: OwnersWord;
   readonly #table: LinkTable;
+  readonly #versions: LinkVersions;
 
   constructor(
     node: NodeParts,
@@ -40,12 +43,14 @@ export class LinkAnswers {
     collector: TombstoneCollector,
     owners: OwnersWord,
     table: LinkTable,
+    versions: LinkVersions,
   ) {
     this.#node = node;
     this.#clients = clients;
     this.#collector = collector;
     this.#owners = owners;
     this.#table = table;
+    this.#versions = versions;
   }
 
   /** Handles `POST /v1/links/{bucket}`. Throws `bad-request` and `link-conflict`. */
@@ -53,8 +58,9 @@ export class LinkAnswers {
     const question = readSent(() => LINK_QUESTION.decode(body));
     const { ask } = question;
     if (ask.kind === "greet") return GREETING.encode(await this.#greeting(bucketName, ask.looks));
-    if (ask.kind === "touches") return IS_ABLE.encode(true);
-    if (ask.kind === "ids") return IS_ABLE.encode(true);
+    if (ask.kind === "touches" || ask.kind === "ids") return IS_ABLE.encode(true);
+    if (ask.kind === "version")
+      return LINKED_VERSION.encode(await this.#versions.lowest(bucketName, ask.covered));
     this.#expectLinked(bucketName, question);
     const { linkTimeoutMs } = this.#node.config;
     const bucket = this.#node.buckets.served(bucketName);

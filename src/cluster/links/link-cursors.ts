@@ -2,11 +2,13 @@
  * The progress of a link's checks, as sequence numbers of the local store.
  *
  *   link/<bucket> <addresses>     version u8 | cluster 16 | since u64 | first varint | all varint | whole varint
+ *                                 | cluster version u8, only once this cluster has version 18
  *
  * The entry is kept in the store to which it refers, so it is lost or restored with that store, and is never ahead of
  * it. It belongs to the properties that were set at `since`. When the properties are set again, the checks restart from
  * the beginning. The full check also restarts periodically (`wholeDueMs`).
  */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { OneByOne } from "../../base/concurrency/one-by-one.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../local/keyspace/own-table.ts";
@@ -17,11 +19,13 @@ import {
   type ValueOf,
   message,
   raw,
+  rest,
   struct,
   u64,
   varint,
 } from "../../base/encoding/message-table.ts";
 import { CLUSTER_ID_BYTES } from "../peers/peer-protocol.ts";
+import { UNKNOWN_VERSION } from "./link-messages.ts";
 
 type NodeParts = NodeWith<"store" | "ports" | "buckets" | "nowMs">;
 
@@ -43,6 +47,8 @@ const FIELDS = struct({
   all: varint,
   /** Unix ms. */
   wholeDueMs: varint,
+  /** Empty, or `FarCluster.version`, so that it holds after a restart while that cluster cannot be reached. */
+  linkedVersion: rest,
 });
 export type Cursors = ValueOf<typeof FIELDS>;
 export const CURSORS: Message<Cursors> = message(FIELDS, VERSION);
@@ -81,6 +87,18 @@ export class LinkCursors {
     return this.#now?.cluster;
   }
 
+  get linkedVersion(): number {
+    return this.#now?.linkedVersion[0] ?? UNKNOWN_VERSION;
+  }
+
+  /** Does nothing before the first move, which creates the entry. */
+  keepVersion(version: number): Promise<void> {
+    return this.#moves.run(async () => {
+      if (this.#now !== undefined && version > this.linkedVersion)
+        await this.#store({ ...this.#now, linkedVersion: Uint8Array.of(version) });
+    });
+  }
+
   /** True if a first check has completed. */
   get hasBegun(): boolean {
     return this.#now !== undefined && this.#now.first > 0;
@@ -109,13 +127,16 @@ export class LinkCursors {
     const { random } = this.#node.ports;
     const nowMs = this.#node.nowMs();
     const since = buckets.stampOf(this.#bucket);
-    const before = this.#now ?? { first: 0, all: 0, wholeDueMs: 0 };
+    const before = this.#now ?? { first: 0, all: 0, wholeDueMs: 0, linkedVersion: EMPTY_BYTES };
     const isAudit = kind === "all" && from === 0 && before.wholeDueMs < nowMs;
     const wholeDueMs =
       isAudit || this.#now === undefined
         ? nowMs + WHOLE_EVERY_MS + Math.floor((WHOLE_SPREAD_MS * random.u32()) / 2 ** 32)
         : before.wholeDueMs;
-    const now = { ...before, cluster, since, wholeDueMs, [kind]: to };
+    await this.#store({ ...before, cluster, since, wholeDueMs, [kind]: to });
+  }
+
+  async #store(now: Cursors): Promise<void> {
     await this.#node.store.apply(new WriteBatch().put(this.#key, CURSORS.encode(now)));
     this.#now = now;
   }
@@ -127,10 +148,10 @@ export async function forgetLinks(
   isThere: (bucket: string, link: string) => boolean,
 ): Promise<void> {
   const batch = new WriteBatch();
-  LINKS.read(node.store, (rest) => {
-    const name = new TextDecoder().decode(rest);
+  LINKS.read(node.store, (suffix) => {
+    const name = new TextDecoder().decode(suffix);
     const space = name.indexOf(" ");
-    if (!isThere(name.slice(0, space), name.slice(space + 1))) batch.delete(LINKS.key(rest));
+    if (!isThere(name.slice(0, space), name.slice(space + 1))) batch.delete(LINKS.key(suffix));
   });
   if (batch.count > 0) await node.store.apply(batch);
 }

@@ -1,11 +1,7 @@
 /** The group of clusters that share a bucket, as their greetings describe it. Every pair of them has to be linked. */
 import { equalBytes, hex } from "../../base/bytes.ts";
 import type { FarCluster } from "./far-cluster.ts";
-import type { Greeting } from "./link-messages.ts";
-
-function names({ links }: Greeting, cluster: Uint8Array): boolean {
-  return links.some((id) => equalBytes(id, cluster));
-}
+import { type Greeting, names } from "./link-messages.ts";
 
 /**
  * True if this cluster replicates with `other` already, under another address or through a third cluster. A link to it

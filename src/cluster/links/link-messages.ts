@@ -6,13 +6,15 @@
  *   store    store these states                               one outcome for each
  *   read     read this key from a quorum
  *   forget   may these tombstones be garbage-collected?       one word for each: `same` for yes, `later` for no
- *   touches  do all your nodes merge touches?                 a release before 0.5.0 responds with HTTP 400
- *   ids      do all your nodes read write ids?                a release before 0.13.0 responds with HTTP 400
+ *   version  the lowest one of you and those beyond you?      0.13.0 responds with HTTP 400
+ *   ids      do all your nodes read write ids?                true from 0.13.0 on
+ *   touches  do all your nodes merge touches?                 only 0.13.0 asks this
  *
  * Keys are sent without their partition, because the other cluster may have a different number of partitions.
  *
  * One route serves them all, so that a token can be restricted to buckets.
  */
+import { equalBytes } from "../../base/bytes.ts";
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import {
   type Field,
@@ -28,6 +30,7 @@ import {
   raw,
   struct,
   text,
+  u8,
   variants,
   varint,
   whole,
@@ -40,6 +43,8 @@ const VERSION = 1;
 const NAME_BYTES_MAX = 256;
 /** The maximum number of states that one message offers or sends. */
 export const STATES_MAX = 1024;
+/** A question for the version names at most this many clusters. That of a larger group stays unknown. */
+export const COVERED_MAX = 64;
 
 const clusterId = raw(CLUSTER_ID_BYTES);
 
@@ -77,6 +82,8 @@ const ASK = variants(
     forget: [5, struct({ keys: list(OFFERED, COLLECT_KEYS_MAX) })],
     touches: [6, struct({})],
     ids: [7, struct({})],
+    /** `covered`: the clusters that are asked by another way, or have asked. */
+    version: [8, struct({ covered: list(clusterId, COVERED_MAX) })],
   },
   "question of a linked cluster",
 );
@@ -105,6 +112,10 @@ const GREETING_FIELDS = struct({
 export type Greeting = ValueOf<typeof GREETING_FIELDS>;
 export const GREETING: Message<Greeting> = message(GREETING_FIELDS, VERSION);
 
+export function names({ links }: Greeting, cluster: Uint8Array): boolean {
+  return links.some((id) => equalBytes(id, cluster));
+}
+
 /**
  * Frozen: indexes are on the wire; append only.
  *
@@ -123,6 +134,9 @@ const OUTCOMES = ["stored", "later", "refused"] as const;
 export type LinkOutcome = (typeof OUTCOMES)[number];
 export const linkOutcomes = (count: number): Message<readonly LinkOutcome[]> =>
   message(answers(choice(OUTCOMES, "outcome"), count), VERSION);
+
+export const UNKNOWN_VERSION = 0;
+export const LINKED_VERSION: Message<number> = message(u8, VERSION);
 
 export const IS_ABLE: Message<boolean> = message(flag, VERSION);
 

@@ -1,9 +1,12 @@
 /** The link of one bucket to one remote cluster: the stream for new writes, and the check for everything else. */
 import { hex, utf8Text } from "../../base/bytes.ts";
+import { unattended } from "../../ports/logger.ts";
 import type { Outbound } from "../../ports/outbound.ts";
 import type { LinkSummary } from "../../administration/reports.ts";
 import type { ClientRequests } from "../interface/clients/client-requests.ts";
+import { releaseOf } from "../local/node/cluster-version.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
+import { VERSIONS } from "../peers/peer-protocol.ts";
 import { FarCluster } from "./far-cluster.ts";
 import { LinkCheck } from "./link-check.ts";
 import { LinkCursors } from "./link-cursors.ts";
@@ -32,8 +35,20 @@ export class Link {
     this.stream = new LinkStream(node, clients, this.far);
     this.check = new LinkCheck(node, this.far, this.#cursors, this.stream);
     this.far.onUp = () => void this.check.run();
-    this.far.onMet = () => void this.stream.catchUp();
+    this.far.version = this.#cursors.linkedVersion;
+    this.far.onMet = () => {
+      void this.stream.catchUp();
+      this.#keepVersion();
+    };
     void this.far.greetings.run();
+  }
+
+  /** The previous release cannot read the entry afterwards. A failed write is repeated at the next greeting. */
+  #keepVersion(): void {
+    const { clusterVersion, logger } = this.#node;
+    const { version } = this.far;
+    if (clusterVersion.isNewest && version >= VERSIONS.max && version > this.#cursors.linkedVersion)
+      void unattended(logger, "link_version_not_kept", () => this.#cursors.keepVersion(version));
   }
 
   stop(): void {
@@ -59,6 +74,7 @@ export class Link {
       lagSeconds: stream.behindSinceMs === 0 ? 0 : ageSeconds(stream.behindSinceMs),
       checkedSeconds: check.checkedMs === 0 ? null : ageSeconds(check.checkedMs),
       refused: check.counters.refused,
+      ...(far.isOlder && far.version >= VERSIONS.min && { olderVersion: releaseOf(far.version) }),
     };
   }
 }

@@ -5,6 +5,7 @@
  *   link-table.ts     the running links
  *   far-cluster.ts    whether the other cluster is reachable, and its bucket is compatible
  *   link-group.ts     whether all clusters of a bucket are linked to each other
+ *   link-versions.ts  the lowest cluster version among them
  *   link-stream.ts    sends every write at once, and may lose some
  *   link-check.ts     finds and sends everything that the other cluster lacks
  *   link-answers.ts   handles the requests of the other cluster
@@ -28,6 +29,7 @@ import type { LinkedClusters } from "../keys/replicated/linked-clusters.ts";
 import type { CoordinatedWrite, PendingWrite } from "../keys/request/pending-write.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import type { Mechanism } from "../local/node/mechanism.ts";
+import { VERSIONS } from "../peers/peer-protocol.ts";
 import type { Topics } from "../peers/topics.ts";
 import type { DeadRecord } from "../repair/tombstones/collection-scan.ts";
 import type { OtherClusters } from "../repair/tombstones/collection-round.ts";
@@ -38,6 +40,7 @@ import { LinkAnswers } from "./link-answers.ts";
 import { isInGroup } from "./link-group.ts";
 import type { ReadState } from "./link-stream.ts";
 import { LinkTable, WHY_FORKED } from "./link-table.ts";
+import { LinkVersions } from "./link-versions.ts";
 import { OwnersWord } from "./owners-word.ts";
 import { Restored } from "./restored.ts";
 
@@ -47,6 +50,7 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
   readonly #clients: ClientRequests;
   readonly #restored: Restored;
   readonly #table: LinkTable;
+  readonly #versions: LinkVersions;
   readonly #answers: LinkAnswers;
 
   constructor(node: LocalNode, clients: ClientRequests, { facts, collector }: Tombstones) {
@@ -55,7 +59,8 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     this.#clients = clients;
     this.#restored = new Restored(node, owners);
     this.#table = new LinkTable(node, clients, this.#restored);
-    this.#answers = new LinkAnswers(node, clients, collector, owners, this.#table);
+    this.#versions = new LinkVersions(node, this.#table);
+    this.#answers = new LinkAnswers(node, clients, collector, owners, this.#table, this.#versions);
     this.topics = { link: (body) => owners.answer(body) };
     collector.others = this;
     clients.replicated.link(this);
@@ -86,8 +91,7 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
   }
 
   readWriteIds({ name }: Bucket): boolean {
-    const links = this.#table.of(name);
-    return links.length > 0 && links.every(({ far }) => far.readsWriteIds);
+    return this.#table.of(name).every(({ far }) => far.version >= VERSIONS.min);
   }
 
   tell(
@@ -201,27 +205,35 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
       throw new HutchError("link-conflict", `Cannot link bucket "${bucketName}": ${WHY_FORKED}`);
     if (this.#node.ports.outbound === undefined)
       throw new HutchError("not-implemented", "Cannot link: this node has no way to others");
-    if (await this.#clients.buckets.isUntouched(bucketName)) return;
-    await Promise.all(added.map((link) => this.#expectReady(bucketName, link, isMerging)));
+    if (!(await this.#clients.buckets.isUntouched(bucketName)))
+      await Promise.all(added.map((link) => this.#expectReady(bucketName, link, isMerging)));
+    // The clusters that are linked already rely on the version that this one has reported.
+    else if (known.length > 0)
+      await Promise.all(added.map((link) => this.#greetNew(bucketName, link, false)));
   }
 
-  /** A bucket that is linked to an older cluster has none, so the addresses of that link may change. */
-  #mayHoldWriteIds(bucketName: string): boolean {
-    const links = this.#table.of(bucketName);
-    return links.every(({ far }) => far.readsWriteIds);
+  /** Throws `link-conflict` for a new cluster that may be unable to read the records of the bucket. */
+  async #greetNew(bucketName: string, link: string, looks: boolean) {
+    const far = new FarCluster(this.#node, this.#node.ports.outbound!, bucketName, link, undefined);
+    far.greetings.stop();
+    const greeting = await far.greet(looks);
+    const linked = this.#table.of(bucketName).map((each) => each.far);
+    if (
+      greeting !== undefined &&
+      far.isOlder &&
+      this.#versions.mayHoldNewest(bucketName) &&
+      !isInGroup(greeting, linked)
+    )
+      throw new HutchError(
+        "link-conflict",
+        `Cannot link bucket "${bucketName}" to ${link}: that cluster, or one that it is linked to, has an older ` +
+          "cluster version, and cannot read the keys of this one; finish its upgrade first",
+      );
+    return { far, greeting };
   }
 
   async #expectReady(bucketName: string, link: string, isMerging: boolean): Promise<void> {
-    const { outbound } = this.#node.ports;
-    const far = new FarCluster(this.#node, outbound!, bucketName, link, undefined);
-    far.greetings.stop();
-    const greeting = await far.greet(!isMerging);
-    if (greeting !== undefined && this.#mayHoldWriteIds(bucketName) && !far.readsWriteIds)
-      throw new HutchError(
-        "link-conflict",
-        `Cannot link bucket "${bucketName}" to ${link}: a node there runs an older version, ` +
-          "which cannot read the keys of this cluster; upgrade it first",
-      );
+    const { far, greeting } = await this.#greetNew(bucketName, link, !isMerging);
     if (isMerging) return;
     if (greeting === undefined)
       throw new HutchError("unavailable", `Cannot link bucket "${bucketName}": ${far.why}`);

@@ -28,6 +28,7 @@ import { callEach } from "../peers/pacing/call-each.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
 import type { KnockMessage, KnockReply, PeerRequest } from "../peers/peer-messages.ts";
+import { VERSIONS, type VersionRange } from "../peers/peer-protocol.ts";
 import { hasCluster, readRefusal, refuseOtherVersion, uncertified } from "../peers/peer-refusal.ts";
 import { addressObjection } from "./first-seed.ts";
 import { FoundingClaim, type Rival } from "./founding-claim.ts";
@@ -46,6 +47,18 @@ interface Heard extends ClaimAnswer {
   readonly id: string;
   /** A member responds as a fresh node while it opens its store, and only its hello shows that it has a cluster. */
   readonly hasOtherCluster: boolean;
+  readonly versions: VersionRange;
+}
+
+export type FoundCluster = FormedCluster & {
+  /** The cluster version is the newest one, so this node begins with it. */
+  readonly isNewest: boolean;
+};
+
+interface Founders {
+  readonly callable: readonly LayoutMember[];
+  /** All of them run this release. */
+  readonly isNewest: boolean;
 }
 
 const ASK_EVERY_MS = 200;
@@ -135,7 +148,7 @@ export class Formation {
    * `data-refused` beside a seed without a common version.
    * @param onSeedsMissing called after each round in which a seed did not respond, or the first one is overdue
    */
-  async find(onSeedsMissing?: () => void): Promise<FormedCluster> {
+  async find(onSeedsMissing?: () => void): Promise<FoundCluster> {
     const { clock, logger } = this.peers.options;
     const { seeds } = this.config;
     let logged = { round: -Infinity, reason: "" };
@@ -160,7 +173,7 @@ export class Formation {
   private async round(
     round: number,
     onSeedsMissing?: () => void,
-  ): Promise<FormedCluster | { readonly answered: number; readonly reason: string }> {
+  ): Promise<FoundCluster | { readonly answered: number; readonly reason: string }> {
     const { claim, config } = this;
     const { seeds, self } = config;
     const startMs = this.peers.options.clock.monoMs();
@@ -172,7 +185,8 @@ export class Formation {
     ]);
     const ofSeeds = answers.filter((answer) => typeof answer !== "string");
     const heard = [...ofSeeds, ...ofRivals];
-    for (const { of } of heard) if (of.kind !== "fresh") return of;
+    for (const { of, versions } of heard)
+      if (of.kind !== "fresh") return { ...of, isNewest: versions.min >= VERSIONS.max };
     for (const rival of heard.flatMap((answer) => answer.rivals)) claim.noteRival(rival);
     const fresh = ofSeeds.flatMap(({ of }) => (of.kind === "fresh" ? [of.member] : []));
     const answered = fresh.filter(({ id }) => id !== self.id).length;
@@ -189,10 +203,10 @@ export class Formation {
       claim.isClaiming = false;
       return { answered, reason: obstacle };
     }
-    const callable = await this.#callable(fresh, (seed) => answers[asked.indexOf(seed)]);
+    const founders = await this.#callable(fresh, (seed) => answers[asked.indexOf(seed)]);
     const claimants = heard.filter(({ isClaiming }) => isClaiming).map(({ id }) => id);
     const askedIds = new Set([...rivals, ...heard].map(({ id }) => id));
-    if (claim.mayFound(askedIds, claimants)) return this.found(callable);
+    if (claim.mayFound(askedIds, claimants)) return this.found(founders);
     return {
       answered,
       reason: "this node, or another that is its own first seed, is about to found",
@@ -243,37 +257,40 @@ export class Formation {
   async #callable(
     seeds: readonly LayoutMember[],
     answerAt: (address: PeerAddress) => Heard | string | undefined,
-  ): Promise<LayoutMember[]> {
+  ): Promise<Founders> {
     const known = [...this.waiting.values(), ...seeds];
-    const responding = new Set([this.config.self.id]);
+    const responding = new Map([[this.config.self.id, this.peers.options.hello().versions]]);
     for (const { id, peerAddress } of known) {
       const answer = answerAt(peerAddress);
-      if (typeof answer === "object" && answer.id === id) responding.add(id);
+      if (typeof answer === "object" && answer.id === id) responding.set(id, answer.versions);
     }
     const unchecked = new Map(known.map((one) => [one.id, one]));
-    for (const id of responding) unchecked.delete(id);
+    for (const id of responding.keys()) unchecked.delete(id);
     await callEach(this.peers.options.clock, [...unchecked.values()], async (member) => {
-      if (await this.#responds(member)) responding.add(member.id);
+      const versions = await this.#versionsAt(member);
+      if (versions !== undefined) responding.set(member.id, versions);
     });
-    return known.filter(({ id }) => responding.has(id));
+    const callable = known.filter(({ id }) => responding.has(id));
+    return { callable, isNewest: responding.values().every(({ max }) => max >= VERSIONS.max) };
   }
 
-  async #responds({ id, name, peerAddress }: LayoutMember): Promise<boolean> {
-    const reason = await this.peers
+  /** `undefined` unless the node responds at its address. */
+  async #versionsAt({ id, name, peerAddress }: LayoutMember): Promise<VersionRange | undefined> {
+    const answer = await this.peers
       .knock(peerAddress, EMPTY_KNOCK, ASK_TIMEOUT_MS)
       .then(
-        ({ hello }) => (hello.nodeId === id ? undefined : "another node responds there"),
+        ({ hello }) => (hello.nodeId === id ? hello.versions : "another node responds there"),
         reasonOf,
       );
-    if (reason === undefined) return true;
+    if (typeof answer !== "string") return answer;
     this.peers.options.logger.warn("join_postponed", {
       node: name,
-      reason: `${peerAddress}: ${reason}`,
+      reason: `${peerAddress}: ${answer}`,
     });
-    return false;
+    return undefined;
   }
 
-  private found(callable: readonly LayoutMember[]): FormedCluster {
+  private found({ callable, isNewest }: Founders): FoundCluster {
     const { config, directory, peers } = this;
     const { q, clusterId, clusterSecret } = directory.identity;
     // Of the nodes with one name, the last of this list is in the layout. The others are refused when they ask again.
@@ -282,7 +299,7 @@ export class Formation {
     const members = [...new Map(byName.values().map((one) => [one.id, one])).values()];
     const layout = assignLayout({ version: 1, q, n: config.n, members });
     peers.options.logger.info("cluster_founded", { nodes: members.length, partitions: q });
-    return { clusterId, clusterSecret, layouts: LayoutState.first(layout) };
+    return { clusterId, clusterSecret, layouts: LayoutState.first(layout), isNewest };
   }
 
   /** The responses are in the order of the seeds. */
@@ -307,7 +324,13 @@ export class Formation {
     const { peers } = this;
     const { self: member, replaces } = this.config;
     if (address === member.peerAddress)
-      return { ...NO_CLAIM, of: { kind: "fresh", member }, id: member.id, hasOtherCluster: false };
+      return {
+        ...NO_CLAIM,
+        of: { kind: "fresh", member },
+        id: member.id,
+        hasOtherCluster: false,
+        versions: peers.options.hello().versions,
+      };
     const claim = this.isFirstSeed && { isClaiming: this.claim.isClaiming };
     try {
       const { hello, ...answer } = await askToJoin(
@@ -316,7 +339,7 @@ export class Formation {
       );
       const hasOtherCluster =
         hasCluster(hello) && !equalBytes(hello.clusterId, peers.options.hello().clusterId);
-      return { ...answer, id: hello.nodeId, hasOtherCluster };
+      return { ...answer, id: hello.nodeId, hasOtherCluster, versions: hello.versions };
     } catch (thrown) {
       if (thrown instanceof HutchError) throw thrown;
       refuseOtherVersion(thrown, address);

@@ -15,6 +15,7 @@ import type { PeerAddress } from "../../ports/transport.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import type { ConnectionPorts } from "../peers/peer-connection.ts";
 import { knockAnonymously } from "../peers/peer-knock.ts";
+import { VERSIONS } from "../peers/peer-protocol.ts";
 import { hasCluster } from "../peers/peer-refusal.ts";
 import { askToJoin } from "./join-messages.ts";
 
@@ -37,7 +38,8 @@ export class LostDirectoryGuard {
 
   constructor(node: NodeParts, ports: ConnectionPorts) {
     this.#node = node;
-    this.#ports = ports;
+    // The version of a cluster of one is the newest, and the former cluster may be in the middle of an upgrade.
+    this.#ports = { ...ports, hello: () => ({ ...ports.hello(), versions: VERSIONS }) };
     node.events.foreignDatagram.on((from) => {
       if (node.clock.monoMs() >= this.#nextMs) void this.#check(from);
     });

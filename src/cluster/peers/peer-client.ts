@@ -270,6 +270,11 @@ export class PeerClient implements Peers {
     this.links.delete(node);
   }
 
+  dropLinks(isUnwanted: (node: NodeId, version: number) => boolean): void {
+    for (const [node, { connection }] of this.links)
+      if (connection.isOpen && isUnwanted(node, connection.version)) this.forget(node);
+  }
+
   /** After a pause of this node, requests in flight have unknown outcomes, and their timeouts are no peer's fault. */
   abandonCalls(): void {
     for (const link of this.links.values()) link.abandonCalls();

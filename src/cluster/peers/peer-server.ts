@@ -20,7 +20,7 @@ import type {
 } from "../../ports/transport.ts";
 import { FlushTurn } from "./peer-flush.ts";
 import { newPeerTimes } from "./peer-link.ts";
-import { commonVersion, decodeHello, encodeHello, type Hello, VERSIONS } from "./peer-protocol.ts";
+import { commonVersion, decodeHello, encodeHello, type Hello } from "./peer-protocol.ts";
 import {
   BAD_HELLO,
   DUPLICATE_NODE_ID,
@@ -94,10 +94,11 @@ export class PeerServer {
     if (hello === undefined || refusal !== undefined)
       return this.refuse(refusal ?? BAD_HELLO, hello, from);
     if (hello.purpose === "knock") this.options.onKnock?.(hello);
+    const ours = this.options.hello();
     return {
       kind: "accepted",
-      hello: encodeHello(this.options.hello()),
-      open: (link) => this.open(link, hello),
+      hello: encodeHello(ours),
+      open: (link) => this.open(link, ours, hello),
     };
   }
 
@@ -121,12 +122,12 @@ export class PeerServer {
     return refusedLink(refusal, this.options.hello().versions);
   }
 
-  private open(link: Link, hello: Hello): LinkEvents {
+  private open(link: Link, ours: Hello, hello: Hello): LinkEvents {
     // Besides its knocks, a member has one link to this node. An earlier one is dead, even if it was never closed.
     if (hello.purpose === "member")
       for (const earlier of this.links)
         if (earlier.node === hello.nodeId && !earlier.mayOnlyKnock) earlier.close();
-    const version = commonVersion(VERSIONS, hello.versions)!; // there was no objection
+    const version = commonVersion(ours.versions, hello.versions)!; // there was no objection
     const served = new ServerLink(link, hello, version, this.context);
     this.links.add(served);
     return served;
@@ -135,6 +136,10 @@ export class PeerServer {
   /** After a pause of this process, the requesters may have timed out. */
   dropQueued(): void {
     for (const link of this.links) link.dropQueued();
+  }
+
+  dropLinks(isUnwanted: (node: NodeId, version: number) => boolean): void {
+    for (const link of this.links) if (isUnwanted(link.node, link.version)) link.close();
   }
 
   dropAllLinks(): void {

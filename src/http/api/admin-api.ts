@@ -36,6 +36,7 @@ import type {
   LargeGroup,
   MemberAddress,
   Namesakes,
+  VersionState,
 } from "../../administration/findings.ts";
 import type { ScaleQuestion, ScaleSummary } from "../../administration/scaling.ts";
 import type { NodeTransfer } from "../../administration/node-reports.ts";
@@ -134,6 +135,7 @@ export interface ReportApi {
   nodes(): Promise<readonly NodeSummary[]>;
   ring(): RingSummary;
   compactRing(): CompactRing;
+  version(): VersionState;
   largeGroups?(): Promise<readonly LargeGroup[]>;
   route(bucket: string, key: Uint8Array): KeyRoute;
   /** The hints held by all responding nodes. */

@@ -18,6 +18,7 @@ import { memberNotes, stagedJoinNotes } from "./member-notes.ts";
 import { seedFindings, seedNotes } from "./seed-findings.ts";
 import { settingNotes, voteFindings } from "./setting-notes.ts";
 import { farNodesOf, networkFindings } from "./network-findings.ts";
+import { olderLinkNotes, upgradeFindings } from "./version-findings.ts";
 
 export const FACTS_PATH = "/v1/admin/facts";
 
@@ -38,19 +39,17 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
     else unchecked.push({ id, name, outcome: outcome === "responded" ? "silent" : outcome });
   }
   // A token with scopes learns nothing about other buckets.
+  const mayKnow = (bucket: string): boolean => grant?.allowsBucket(bucket) !== false;
+  const isVisible = ({ bucket }: { readonly bucket: string }): boolean => mayKnow(bucket);
   const visible = checked.map((node) => ({
     ...node,
-    nearlyFullCollections: node.nearlyFullCollections?.filter(
-      ({ bucket }) => grant?.allowsBucket(bucket) !== false,
-    ),
-    groupableBuckets: node.groupableBuckets?.filter(
-      (bucket) => grant?.allowsBucket(bucket) !== false,
-    ),
-    crossSlots: node.crossSlots?.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
-    fullCaches: node.fullCaches?.filter((bucket) => grant?.allowsBucket(bucket) !== false),
-    refusedKinds: node.refusedKinds?.filter((bucket) => grant?.allowsBucket(bucket) !== false),
-    missingLinks: node.missingLinks?.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
-    failingLinks: node.failingLinks.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
+    nearlyFullCollections: node.nearlyFullCollections?.filter(isVisible),
+    groupableBuckets: node.groupableBuckets?.filter(mayKnow),
+    crossSlots: node.crossSlots?.filter(isVisible),
+    fullCaches: node.fullCaches?.filter(mayKnow),
+    refusedKinds: node.refusedKinds?.filter(mayKnow),
+    missingLinks: node.missingLinks?.filter(isVisible),
+    failingLinks: node.failingLinks.filter(isVisible),
   }));
   const { nodes } = services.admin.report.compactRing();
   const nowMs = services.clock.wallMs();
@@ -60,7 +59,9 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   const farNodes = farNodesOf(visible);
   const members = transfers.members().toSorted(byName);
   const refused = await refusedDatabases(exchange, checked, members.length);
+  const version = report.version();
   const further = [
+    ...upgradeFindings(version),
     ...refused.findings,
     ...seedFindings(visible, members),
     ...nameFindings(transfers.namesakes()),
@@ -84,7 +85,9 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
       ...memberNotes(visible, members),
       ...authorityNotes(visible),
       ...stagedJoinNotes(visible, transfers.stagedJoins()),
+      ...olderLinkNotes(version, services.links?.summaries().filter(isVisible) ?? []),
     ],
+    clusterVersion: version.current,
     ...(farNodes.length > 0 && { farNodes }),
     ...(readOnlyBuckets.length > 0 && { readOnlyBuckets }),
   };

@@ -88,7 +88,8 @@ const CAUSES: readonly Cause[] = [
     fits: having("other-version"),
     advice: (nodes) =>
       `The release on ${nodes} shares no protocol version with the others. ` +
-      "Upgrade older releases to 0.12.0 first, " +
+      "If it is the previous release, upgrade it: no node goes back once the cluster version has risen. " +
+      "Upgrade older releases to 0.13.0 first, " +
       "or stop the whole cluster and start all nodes on the new version.",
   },
   {

@@ -15,7 +15,7 @@ afterEach(() => void mock.restore());
 
 /** `disturb` gets each offer of eu with its number, and returns the response. The stream delivers nothing. */
 function copying(disturb) {
-  const linked = new LinkedClusters("long check", undefined, {}, 1, { linkTurnEntries: 1 });
+  const linked = new LinkedClusters("long check", undefined, {}, 1, () => ({ linkTurnEntries: 1 }));
   const [eu, us] = linked.sides;
   for (let at = 0; at < KEYS; at++) linked.put(eu, `k${at}`, "v");
   const offers = { count: 0 };

@@ -9,6 +9,7 @@ import * as survey from "../../../src/cluster/interface/admin/node-survey.ts";
 import { findingsOf } from "../../../src/http/findings/findings.ts";
 import type { CheckedNode } from "../../../src/http/findings/rule-parts.ts";
 import { ownFacts } from "../../../src/http/findings/node-facts.ts";
+import { upgradeFindings } from "../../../src/http/findings/version-findings.ts";
 import { quotaFindings } from "../../../src/http/findings/quota-findings.ts";
 import { Access } from "../../../src/http/gate/access.ts";
 import { TokenTable } from "../../../src/http/tokens/token-table.ts";
@@ -175,6 +176,11 @@ describe("rules", () => {
       ...quotaFindings(uses),
       ...largeGroupFindings(groups),
       ...listingFindings(checked),
+      ...upgradeFindings({
+        current: "0.13.0",
+        newest: "0.14.0",
+        heldBackBy: thin.map(({ id }) => id),
+      }),
       unchosenFinding(["app", "app.db1"], ""),
     ]);
     expect(report.findings.map(({ code }) => code).sort()).toEqual(

@@ -8,6 +8,7 @@ import { downRemedy } from "../../../src/http/findings/down-causes.ts";
 import { memberNotes, stagedJoinNotes } from "../../../src/http/findings/member-notes.ts";
 import { networkFindings } from "../../../src/http/findings/network-findings.ts";
 import { seedFindings, seedNotes } from "../../../src/http/findings/seed-findings.ts";
+import { olderLinkNotes } from "../../../src/http/findings/version-findings.ts";
 import { settingNotes, voteFindings } from "../../../src/http/findings/setting-notes.ts";
 import { sharedSettingsOf } from "../../../src/http/findings/shared-settings.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
@@ -184,6 +185,10 @@ describe("notes", () => {
       ...stagedJoinNotes(
         nodes,
         all.map(({ name }) => name),
+      ),
+      ...olderLinkNotes(
+        { current: "0.14.0", newest: "0.14.0", heldBackBy: [] },
+        all.map(({ name }) => ({ bucket: name, cluster: "us", olderVersion: "0.13.0" })),
       ),
       unchosenFinding(["app", "app.db1"], "once a second node joins"),
     ];

@@ -1,41 +1,206 @@
 /** The cluster version rises when all members are known to run this release. */
-import { expect, test } from "bun:test";
-import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
+import { describe, expect, test } from "bun:test";
+import { VERSIONS, encodeHello } from "../../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { readIdentity } from "../../../src/storage/data-directory.ts";
+import { LinkedClusters, SHOP } from "../../support/linked-clusters.ts";
 
 const NOTICE_MS = 20_000;
+const RAISED = "cluster_version_raised";
+
+const localOf = (cluster: SimCluster, node: number) => cluster.node(node).inside.cluster.local;
 
 /** The nodes in `older` run the previous release in each process that they start. */
-function besideOlder(names: string[], nodes = 3) {
+function releasesOf(...names: string[]) {
   const older = new Set(names);
-  const ports = ({ name }) => ({
-    parameters: older.has(name) ? { announcedVersion: VERSIONS.min } : {},
-  });
-  const cluster = new SimCluster("versions", { nodes, ports }).form();
-  const at = (node: number) => cluster.node(node).inside.cluster.local.clusterVersion;
-  const upgrade = (node: number) => {
-    cluster.crash(node);
-    older.delete(cluster.names[node]);
-    cluster.restart(node);
+  return {
+    parametersOf: (name: string) => (older.has(name) ? { announcedVersion: VERSIONS.min } : {}),
+    upgrade(cluster: SimCluster, node: number): void {
+      if (cluster.isStarted(node)) cluster.crash(node);
+      older.delete(cluster.names[node]);
+      cluster.restart(node);
+      cluster.world.run(NOTICE_MS);
+    },
   };
-  return { cluster, older, at, upgrade };
 }
 
-test("a member of the previous release is waited for, also while it is down", () => {
-  const { cluster, at, upgrade } = besideOlder(["n3"]);
-  expect(() => at(0).expectNewest("use it")).toThrow("Cannot use it until the upgrade");
-  cluster.crash(2);
+function besideOlder(names: string[], nodes = 3) {
+  const { parametersOf, upgrade } = releasesOf(...names);
+  const ports = ({ name }) => ({ parameters: parametersOf(name) });
+  const cluster = new SimCluster("versions", { nodes, ports, words: 10_000 }).form();
+  const at = (node: number) => localOf(cluster, node).clusterVersion;
+  const report = (node = 0) => cluster.json(node, "/v1/cluster/findings");
+  const holders = () => report().findings.find(({ code }) => code === "upgrade-unfinished")?.nodes;
+  return { cluster, at, report, holders, upgrade: (node: number) => upgrade(cluster, node) };
+}
+
+test.each([0, 2])("an older founding member is waited for, also while it is down (%d)", (older) => {
+  const { cluster, at, upgrade } = besideOlder([`n${older + 1}`]);
+  cluster.crash(older);
   cluster.world.run(NOTICE_MS);
-  expect(at(0).isNewest).toBe(false);
-  upgrade(2);
-  cluster.world.run(NOTICE_MS);
+  expect(() => at(1).expectNewest("use it")).toThrow("Cannot use it until the upgrade");
+  upgrade(older);
   for (const node of [0, 1, 2]) expect(at(node).current).toBe(VERSIONS.max);
+  expect(() => at(1).expectNewest("use it")).not.toThrow();
+  expect(cluster.lastWords()).toContain(RAISED);
 });
 
 test("a member that has stayed down since a whole stop is waited for", () => {
-  const { cluster, at } = besideOlder(["n3"]);
+  const { cluster, at, holders } = besideOlder(["n3"]);
   for (const index of [0, 1, 2]) cluster.crash(index);
   for (const index of [0, 1]) cluster.restart(index);
   cluster.world.run(NOTICE_MS);
-  expect([at(0).isNewest, at(1).isNewest]).toEqual([false, false]);
+  expect([at(0).isNewest, at(1).isNewest, holders()]).toEqual([false, false, ["n3"]]);
+});
+
+test("a node that was down at the end of the upgrade learns the version from a handshake", () => {
+  const { cluster, at, upgrade } = besideOlder(["n3"], 4);
+  cluster.crash(0);
+  upgrade(2);
+  for (const index of [1, 2, 3]) cluster.crash(index);
+  for (const index of [0, 1]) cluster.restart(index);
+  cluster.world.run(NOTICE_MS);
+  expect([at(0).isNewest, at(1).isNewest]).toEqual([true, true]);
+});
+
+test("the findings name the version, and the members that hold it back", () => {
+  const { report, holders, upgrade } = besideOlder(["n2", "n3"]);
+  expect([report().clusterVersion, holders().sort()]).toEqual(["0.13.0", ["n2", "n3"]]);
+  upgrade(1);
+  expect(holders()).toEqual(["n3"]);
+  upgrade(2);
+  expect([report().clusterVersion, holders()]).toEqual(["0.14.0", undefined]);
+});
+
+test("the version rises when the member that holds it back is removed", () => {
+  const { cluster, at } = besideOlder(["n4"], 4);
+  cluster.crash(3);
+  cluster.world.run(NOTICE_MS);
+  const remove = { method: "POST", body: "{}" };
+  expect(cluster.request(0, "/v1/cluster/nodes/n4/remove", remove).status).toBe(202);
+  cluster.waitFor(
+    "the version has risen",
+    () => [0, 1, 2].every((node) => at(node).isNewest),
+    NOTICE_MS,
+  );
+});
+
+test("a link of the previous release ends when the version rises", () => {
+  const { cluster, upgrade } = besideOlder(["n3"]);
+  const { peers } = localOf(cluster, 1);
+  const hello = peers.options.hello();
+  const linkOf = (max: number) => {
+    const link = { hasEnded: false };
+    const events = { message() {}, ended: () => (link.hasEnded = true) };
+    const bytes = encodeHello({
+      ...hello,
+      nodeId: `${max}`.repeat(8),
+      versions: { min: VERSIONS.min, max },
+    });
+    void peers.options.transport.connect(cluster.peerAddress(0), bytes, 1000, () => events);
+    return link;
+  };
+  const links = [VERSIONS.min, VERSIONS.max].map(linkOf);
+  cluster.world.run(1000);
+  expect(links.map(({ hasEnded }) => hasEnded)).toEqual([false, false]);
+  upgrade(2);
+  expect(links.map(({ hasEnded }) => hasEnded)).toEqual([true, false]);
+});
+
+test("a joining node takes the version of its cluster", () => {
+  const { cluster, at, upgrade } = besideOlder(["n3"]);
+  const join = () => {
+    const node = cluster.add();
+    cluster.waitFor("the node has started", () => cluster.isStarted(node), NOTICE_MS);
+    return at(node).isNewest;
+  };
+  expect(join()).toBe(false);
+  upgrade(2);
+  expect(join()).toBe(true);
+});
+
+test.each([1, 3])(
+  "a new cluster of %d begins at the newest version, and need not raise it",
+  (nodes) => {
+    const { cluster, at } = besideOlder([], nodes);
+    for (const node of cluster.present) expect(at(node).isNewest).toBe(true);
+    expect(cluster.lastWords()).not.toContain(RAISED);
+  },
+);
+
+test("the directory of a single node has the format of its version from its start on", () => {
+  const { cluster, at, upgrade } = besideOlder(["n1"], 1);
+  const format = () => readIdentity(cluster.machines[0].disk).format;
+  expect([at(0).isNewest, format()]).toEqual([false, 3]);
+  upgrade(0);
+  expect([at(0).isNewest, format()]).toEqual([true, 4]);
+});
+
+describe("a linked bucket", () => {
+  /** Single nodes, of which the last runs the previous release. */
+  function linkedAs(pairs: readonly (readonly [number, number])[], count: number) {
+    const names = ["a", "b", "c", "d"].slice(0, count);
+    const { parametersOf, upgrade } = releasesOf(`${names.at(-1)}1`);
+    const linked = new LinkedClusters("versions", names, {}, 1, parametersOf);
+    const { sides } = linked;
+    const linkOf = (at: number, others: number[]) =>
+      linked.patch(sides[at], { links: others.map((other) => linked.linkTo(sides[other])) });
+    for (const at of sides.keys()) {
+      const others = pairs.flatMap(([a, b]) => (a === at ? b : b === at ? a : []));
+      if (others.length > 0) expect(linkOf(at, others).status).toBe(200);
+    }
+    linked.world.run(NOTICE_MS);
+    const isNewest = (side: SimCluster, bucket = SHOP): boolean => {
+      const { clusterVersion, buckets } = localOf(side, 0);
+      return clusterVersion.isNewestFor(buckets.get(bucket));
+    };
+    return { linked, sides, linkOf, isNewest, upgradeLast: () => upgrade(sides.at(-1), 0) };
+  }
+
+  test.each([
+    ["a pair", 2, [[0, 1]]],
+    [
+      "a chain",
+      3,
+      [
+        [0, 1],
+        [1, 2],
+      ],
+    ],
+    [
+      "a ring",
+      4,
+      [
+        [0, 1],
+        [1, 2],
+        [2, 3],
+        [3, 0],
+      ],
+    ],
+  ])("has the lowest version of its clusters: %s", (_, count, pairs) => {
+    const { sides, isNewest, upgradeLast } = linkedAs(pairs, count);
+    const notes = () => sides[0].json(0, "/v1/cluster/findings").notes.map(({ code }) => code);
+    expect(sides.filter((side) => isNewest(side))).toHaveLength(0);
+    expect(isNewest(sides[0], "unlinked")).toBe(true);
+    expect(notes()).toContain("link-older");
+    upgradeLast();
+    expect(sides.filter((side) => isNewest(side))).toHaveLength(count);
+    expect(notes()).not.toContain("link-older");
+  });
+
+  test("keeps its version after a restart while the other cluster cannot be reached", () => {
+    const { linked, sides, isNewest, upgradeLast } = linkedAs([[0, 1]], 2);
+    upgradeLast();
+    linked.cut();
+    sides[0].crash(0);
+    sides[0].restart(0);
+    linked.world.run(NOTICE_MS);
+    expect(isNewest(sides[0])).toBe(true);
+  });
+
+  test("at the newest version gets no link to an older cluster, even while it is empty", () => {
+    const { linkOf, sides, isNewest } = linkedAs([[0, 1]], 3);
+    expect(isNewest(sides[0])).toBe(true);
+    expect(linkOf(1, [0, 2]).text).toContain("has an older cluster version");
+  });
 });

@@ -106,6 +106,10 @@ export class FakeAdmin implements AdminApi {
     return { layoutVersion: 1, q: 4, partitions };
   }
 
+  version(): ReturnType<ReportApi["version"]> {
+    return { current: "0.14.0", newest: "0.14.0", heldBackBy: [] };
+  }
+
   compactRing(): ReturnType<ReportApi["compactRing"]> {
     const nodes = [{ id: "n1", address: "127.0.0.1:7001", state: "up", partitions: 4 }] as const;
     return { layoutVersion: 1, q: 4, n: 1, nodes, replicas: [0, 0, 0, 0] };

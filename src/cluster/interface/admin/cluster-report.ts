@@ -23,6 +23,7 @@ import type {
 import { type LayoutMember, ownersOf } from "../../../ring/layout.ts";
 import { ownedCounts } from "../../../ring/transfer-plan.ts";
 import type { GossipService } from "../../membership/gossip-service.ts";
+import { releaseOf } from "../../local/node/cluster-version.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
 import type { CopyBytes } from "./layout-plan.ts";
@@ -30,9 +31,10 @@ import { SURVEY_REQUESTS_MAX, type SurveyTarget } from "./node-survey.ts";
 import { PacedSurvey } from "./paced-survey.ts";
 import type { Strain } from "./strain.ts";
 import type { StatusReply } from "../../peers/peer-messages.ts";
+import { VERSIONS } from "../../peers/peer-protocol.ts";
 import { survey } from "../../peers/topics.ts";
 import { Imbalance } from "../../local/node/large-partitions.ts";
-import type { LargeGroup } from "../../../administration/findings.ts";
+import type { LargeGroup, VersionState } from "../../../administration/findings.ts";
 import { networkOf } from "./network-report.ts";
 
 /** Short, because an operator waits for the slowest node. */
@@ -131,6 +133,15 @@ export class ClusterReport {
       ...receiversOf(view, partition),
     }));
     return { layoutVersion: version, q, partitions };
+  }
+
+  version(): VersionState {
+    const { clusterVersion, view } = this.#node;
+    return {
+      current: releaseOf(clusterVersion.current),
+      newest: releaseOf(VERSIONS.max),
+      heldBackBy: clusterVersion.heldBackBy.map((member) => view.nameOf(member)),
+    };
   }
 
   compactRing(): CompactRing {

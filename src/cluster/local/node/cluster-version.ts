@@ -8,10 +8,15 @@
  * - It records that on disk first, and the version never falls. From then on the node refuses links of the previous
  *   release, and that release refuses its data directory.
  *
- * The nodes raise it at different moments, so one that has not may receive the new forms already.
+ * A new cluster begins at the newest version unless a founding member is older (`formation.ts`), and a single node
+ * raises it at its start. The nodes raise it at different moments, so one that has not may receive the new
+ * forms already.
  */
+import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { type NodeId, announcedIn } from "../../../gossip/member.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Logger } from "../../../ports/logger.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
 import { VERSIONS } from "../../peers/peer-protocol.ts";
 import type { Bucket } from "../buckets/bucket-properties.ts";
@@ -20,9 +25,21 @@ import type { NodeDirectory } from "./node-config.ts";
 import type { NodeEvents } from "./node-events.ts";
 import type { NodeParameters } from "./node-parameters.ts";
 
+const WATCH_EVERY_MS = 2000;
+/** Operators know a version by the release that has introduced it. */
+const RELEASES: Readonly<Record<number, string>> = { 17: "0.13.0", 18: "0.14.0" };
+
+export function releaseOf(version: number): string {
+  const release = RELEASES[version];
+  assert(release !== undefined, "each version of VERSIONS has its release");
+  return release;
+}
+
 interface NodeParts {
   readonly ports: { readonly directory: NodeDirectory };
   readonly parameters: NodeParameters;
+  readonly clock: Clock;
+  readonly logger: Logger;
   readonly peers: Peers;
   readonly events: NodeEvents;
   readonly view: ClusterView;
@@ -41,8 +58,8 @@ export class ClusterVersion {
 
   constructor(node: NodeParts) {
     this.#node = node;
-    node.events.viewChanged.on(() => this.raiseIfPossible());
-    this.raiseIfPossible();
+    node.events.viewChanged.on(() => this.#raiseIfPossible());
+    this.#watch();
   }
 
   get current(): number {
@@ -76,9 +93,24 @@ export class ClusterVersion {
     );
   }
 
-  raiseIfPossible(): void {
-    if (!this.isNewest && this.#mayRise())
-      this.#node.ports.directory.refusePeersBefore(VERSIONS.max);
+  /** The members that keep the version from rising, as far as this node knows. */
+  get heldBackBy(): readonly NodeId[] {
+    return this.isNewest ? [] : this.#node.view.others.filter((id) => !this.#isUpgraded(id));
+  }
+
+  /** Repeats until the version has risen, because a handshake and a disk that recovers change no view. */
+  #watch(): void {
+    this.#raiseIfPossible();
+    if (!this.isNewest) this.#node.clock.after(WATCH_EVERY_MS, () => this.#watch());
+  }
+
+  #raiseIfPossible(): void {
+    if (this.isNewest || !this.#mayRise()) return;
+    const { ports, logger, events } = this.#node;
+    ports.directory.refusePeersBefore(VERSIONS.max);
+    if (!this.isNewest) return;
+    logger.info("cluster_version_raised", { version: releaseOf(VERSIONS.max) });
+    events.versionRaised.tell();
   }
 
   #mayRise(): boolean {

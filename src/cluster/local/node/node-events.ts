@@ -50,6 +50,8 @@ export class NodeEvents {
   readonly foreignDatagram = new Signal<string>();
   /** The active layouts have changed, so partitions may have other replicas. */
   readonly layoutsChanged = new Signal();
+  /** The cluster version has risen on this node. */
+  readonly versionRaised = new Signal();
   /** The properties of a bucket have changed. */
   readonly bucketsChanged = new Signal();
   /** Another node has reported tombstones that were collected in a partition without this node. */
