@@ -3,8 +3,8 @@
  *
  *   sole writer   while all writes of a key were acknowledged and at most one replica fails, no read shows siblings
  *
- * One case remains (docs/limitations.md#what-a-failure-can-do): a blind put at a steady first replica reads no quorum,
- * so it leaves a value that another node has coordinated, and that has not arrived yet.
+ * One case remains: a blind put drops a value that its coordinator has missed only if that value has an earlier
+ * timestamp, so a clock that is behind can leave a sibling.
  */
 import {
   type History,
@@ -24,8 +24,6 @@ export const SOLE_WRITER = "sole";
 export interface Circumstances {
   /** Did more than one node fail in that period? */
   wasWidespread(fromMs: number, untilMs: number): boolean;
-  /** Was the coordinator of that write the first replica of its key, with no start or pause shortly before? */
-  wasSteadyFirst(write: Operation): boolean;
 }
 
 export function checkSoleWriters(history: History, circumstances: Circumstances): Violation[] {
@@ -47,7 +45,7 @@ function checkKey(
   if (writes.some(({ outcome }) => outcome === "info")) return undefined;
   const isExcused = (stale: Operation, at: number): boolean =>
     circumstances.wasWidespread(stale.startMs, writes.at(-1)!.endMs) ||
-    wasMissed(stale, writes[at + 1]!, circumstances);
+    wasOutdated(stale, writes[at + 1]!);
   const staleVersions = read.versions.filter((version) => !mayBeOf(version, writes.at(-1)!));
   const unexcused = staleVersions.find(
     (version) => !writes.some((write, at) => mayBeOf(version, write) && isExcused(write, at)),
@@ -63,14 +61,12 @@ function mayBeOf({ value }: Version, write: Operation): boolean {
   return write.kind === "put" ? value === write.value : value === undefined;
 }
 
-function wasMissed(stale: Operation, next: Operation, circumstances: Circumstances): boolean {
+function wasOutdated(stale: Operation, next: Operation): boolean {
   if (next.kind !== "put" || next.given !== undefined || covers(next.seen, stale.dot)) return false;
-  return coordinatorOf(stale) !== coordinatorOf(next) && circumstances.wasSteadyFirst(next);
+  return counterOf(stale.dot) >= counterOf(next.dot);
 }
 
-const NODE_ID_DIGITS = 16;
-
-/** The id of the node that has assigned the dot of an acknowledged write. */
-export function coordinatorOf({ dot }: Operation): string {
-  return dot.slice(0, NODE_ID_DIGITS);
+/** The counter of a dot is its coordinator's hybrid time. */
+function counterOf(dot: string): number {
+  return Number(dot.slice(dot.indexOf(".") + 1));
 }

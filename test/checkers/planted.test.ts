@@ -464,7 +464,6 @@ const CLUSTERS: readonly Planted[] = [
       story.get([...(isBad ? X : []), version(`${A}.2`, "y")], seen({ [A]: 2 }), own);
       return checkSoleWriters(story.history, {
         wasWidespread: () => false,
-        wasSteadyFirst: () => true,
       });
     },
   },

@@ -5,8 +5,9 @@ import { checkSoleWriters } from "../../src/checkers/sole-writer.ts";
 import { BUCKETS } from "../../src/simulator/workload.ts";
 
 const [A, B] = ["a", "b"].map((digit) => `${digit.repeat(16)}00000001`);
+const AHEAD = { dot: `${B}.3` };
 
-function violations({ first = {}, second = {}, isWidespread = false, isSteadyFirst = false }) {
+function violations({ first = {}, second = {}, isWidespread = false }) {
   const history = new History();
   const common = { client: "sole1", bucket: BUCKETS[0], key: "k", outcome: "ok" };
   const put = (value, dot, startMs) => ({
@@ -24,27 +25,24 @@ function violations({ first = {}, second = {}, isWidespread = false, isSteadyFir
     value: kind === "put" ? value : undefined,
   }));
   history.begin({ ...common, kind: "get", startMs: 3, versions });
-  const circumstances = { wasWidespread: () => isWidespread, wasSteadyFirst: () => isSteadyFirst };
+  const circumstances = { wasWidespread: () => isWidespread };
   return checkSoleWriters(history, circumstances).length;
 }
 
 test.each([
   ["a replaced value", {}],
-  ["a deleted value", { second: { kind: "delete" }, isSteadyFirst: true }],
+  ["a deleted value", { second: { kind: "delete" }, first: AHEAD }],
   ["a replaced tombstone", { first: { kind: "delete" } }],
-  [
-    "a value that a put with a context has left",
-    { second: { given: NOTHING_SEEN }, isSteadyFirst: true },
-  ],
-  ["a value of the same coordinator", { first: { dot: `${A}.1` }, isSteadyFirst: true }],
+  ["a value that a put with a context has left", { second: { given: NOTHING_SEEN }, first: AHEAD }],
+  ["a value of the same coordinator", { first: { dot: `${A}.1` } }],
   [
     "the duplicate of a value that the put has seen",
-    { second: { seen: { ...NOTHING_SEEN, vector: new Map([[B, 1]]) } }, isSteadyFirst: true },
+    { second: { seen: { ...NOTHING_SEEN, vector: new Map([[B, 3]]) } }, first: AHEAD },
   ],
 ])("%s is a violation", (_, run) => expect(violations(run)).toBe(1));
 
 test.each([
   ["a write with an unknown outcome", { first: { outcome: "info" } }],
   ["two failures", { isWidespread: true }],
-  ["a value that a steady first replica has not received yet", { isSteadyFirst: true }],
+  ["a missed value with a later timestamp", { first: AHEAD }],
 ])("%s is excused", (_, run) => expect(violations(run)).toBe(0));

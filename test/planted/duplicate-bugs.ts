@@ -22,14 +22,6 @@ export const DUPLICATE_BUGS: readonly PlantedBug[] = [
     "(false || (hasKey",
   ),
   bug(
-    "both versions of a retried put go with a delete",
-    "silent-replica-cleared",
-    "A retry takes a silent replica for one without an earlier attempt.",
-    "cluster/keys/replicated/recall-attempt",
-    "write.mayBeStored = true;",
-    "write.mayBeStored ??= false;",
-  ),
-  bug(
     "both versions of a forwarded put go with a delete and then updates",
     "update-forgets-replaced",
     "A PATCH drops the list of replaced writes with the tombstone that had it.",

@@ -47,7 +47,7 @@ export const SECOND_OFFER_BUGS: readonly PlantedBug[] = [
     "second-version-undated",
     "A second version has the timestamp of its own dot.",
     "cluster/local/replica/replica",
-    "hlc: secondOffer.offeredHlc + 1",
+    "hlc: offer.offeredHlc + 1",
     "hlc: counter",
   ),
   bug(
@@ -137,5 +137,13 @@ export const SECOND_OFFER_BUGS: readonly PlantedBug[] = [
     "causality/lww",
     "return isDuplicate && isExtended",
     "return false && isDuplicate && isExtended",
+  ),
+  bug(
+    "both versions go with a delete if a hung replica has the first",
+    "silent-replica-cleared",
+    "A retry takes a silent replica for one without an earlier attempt.",
+    "cluster/keys/replicated/recall-attempt",
+    "write.mayBeStored = true;",
+    "write.mayBeStored ??= false;",
   ),
 ];

@@ -1,9 +1,7 @@
 /** Clients that each write keys of their own, one call after another, as an application writes a session. */
-import { utf8 } from "../../base/bytes.ts";
-import { CorruptionError, attempt } from "../../base/errors.ts";
 import { Prng } from "../../base/prng.ts";
 import { History } from "../../checkers/history.ts";
-import { checkSoleWriters, coordinatorOf, SOLE_WRITER } from "../../checkers/sole-writer.ts";
+import { checkSoleWriters, SOLE_WRITER } from "../../checkers/sole-writer.ts";
 import { ClientRun, type ClientWorld, type Heard } from "../clients.ts";
 import type { PlannedBucket, PlannedFeature } from "../plan.ts";
 import { readAll } from "../run-parts.ts";
@@ -25,8 +23,6 @@ export class SoleWriters implements WorkloadRun, ClientWorld {
   readonly history = new History();
   readonly #stage: Stage;
   readonly #part: PlannedFeature;
-  /** By the value of each put: the nodes that were a steady first replica of its key, at its start or its end. */
-  readonly #steadyFirsts = new Map<unknown, string[]>();
 
   constructor(stage: Stage, part: PlannedFeature) {
     this.#stage = stage;
@@ -49,30 +45,8 @@ export class SoleWriters implements WorkloadRun, ClientWorld {
     return this.#stage.cluster.sleep(forMs);
   }
 
-  async send(index: number, path: string, init: RequestInit): Promise<Heard> {
-    const { cluster } = this.#stage;
-    if (init.method !== "PUT") return cluster.send(index, path, init);
-    const nodes = this.#steadyFirsts.getOrInsert(init.body, []);
-    nodes.push(...this.#steadyFirstsOf(path));
-    const heard = await cluster.send(index, path, init);
-    nodes.push(...this.#steadyFirstsOf(path));
-    return heard;
-  }
-
-  #steadyFirstsOf(path: string): string[] {
-    const { cluster } = this.#stage;
-    const key = utf8(path.slice(path.lastIndexOf("/") + 1));
-    return cluster.present
-      .filter((index) => cluster.isStarted(index))
-      .map((index) => cluster.clusterOf(index).local)
-      .filter(({ id, buckets, view, cluster: { replicaSets, steadiness } }) => {
-        // A node whose record of the bucket is damaged coordinates none of its writes.
-        const bucket = attempt(CorruptionError, () => buckets.get(BUCKET.name));
-        if (bucket === undefined) return false;
-        const { owners } = replicaSets.of(buckets.placeOf(bucket, key));
-        return owners[0] === id && steadiness.isSteadyCoordinator(view);
-      })
-      .map(({ id }) => id);
+  send(index: number, path: string, init: RequestInit): Promise<Heard> {
+    return this.#stage.cluster.send(index, path, init);
   }
 
   run(): Promise<unknown> {
@@ -102,8 +76,6 @@ export class SoleWriters implements WorkloadRun, ClientWorld {
     findings.violations.push(
       ...checkSoleWriters(history, {
         wasWidespread: (fromMs, untilMs) => troubles.wasWidespread(fromMs, untilMs),
-        wasSteadyFirst: (write) =>
-          this.#steadyFirsts.get(write.value)!.includes(coordinatorOf(write)),
       }),
     );
   }

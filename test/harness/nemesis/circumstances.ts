@@ -1,7 +1,5 @@
 /** What the checker of sole writers asks about a nemesis run. */
-import { type Operation, placeOf } from "../../../src/checkers/history.ts";
-import { type Circumstances, coordinatorOf } from "../../../src/checkers/sole-writer.ts";
-import { STEADY_AFTER_MS } from "../../../src/cluster/local/node/steadiness.ts";
+import type { Circumstances } from "../../../src/checkers/sole-writer.ts";
 import type { Evidence } from "./judge.ts";
 import { nameOf } from "./plan.ts";
 
@@ -9,15 +7,7 @@ import { nameOf } from "./plan.ts";
 const AFTERMATH_MS = 7000;
 
 export function circumstancesOf(evidence: Evidence): Circumstances {
-  const { history, explained, disturbances, faults = [] } = evidence;
-  const firstReplicas = new Map(explained.map(([key, { owners }]) => [key, owners[0]!.node]));
-  const firstOf = (write: Operation): string => firstReplicas.get(placeOf(write)) ?? "";
-  // A history has no node ids. The first replica of a key coordinates most of its blind puts.
-  const blindPuts = history.operations.filter(
-    ({ kind, given, outcome }) => kind === "put" && given === undefined && outcome === "ok",
-  );
-  const idOf = (node: string): string | undefined =>
-    commonest(blindPuts.filter((put) => firstOf(put) === node).map(coordinatorOf));
+  const { disturbances, faults = [] } = evidence;
   const failures = [
     // A network fault names all nodes that it separates. A wrong clock fails no node.
     ...faults.flatMap(({ kind, nodes, ...span }) =>
@@ -34,14 +24,5 @@ export function circumstancesOf(evidence: Evidence): Circumstances {
       );
       return new Set(near.map(({ node }) => node)).size > 1;
     },
-    wasSteadyFirst: (write) =>
-      idOf(firstOf(write)) === coordinatorOf(write) &&
-      (disturbances[firstOf(write)] ?? []).every(
-        ({ fromMs, toMs }) => fromMs > write.startMs || toMs + STEADY_AFTER_MS / 2 < write.endMs,
-      ),
   };
-}
-
-function commonest(ids: readonly string[]): string | undefined {
-  return [...Map.groupBy(ids, (id) => id)].sort(([, a], [, b]) => b.length - a.length)[0]?.[0];
 }

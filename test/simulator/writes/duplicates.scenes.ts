@@ -113,8 +113,18 @@ function writeAlone(key: Key, init: RequestInit): string {
 function missedBy(key: Key, late: number, coordinator: number): void {
   const { id } = key.local(late);
   const resume = dropAt(key.cluster, coordinator, "merge", (to) => to === id);
+  const { clock, cluster } = key.local(coordinator);
+  if (late === key.a) cluster.aside.set(id, { untilMs: clock.monoMs() + 50 });
   key.ask(coordinator, put("missed", contextOf(key.ask(coordinator))));
   resume();
+}
+
+/** A second round would drop the missed value too, but a reader could see the sibling before. */
+function replaceAtOnce(key: Key, node: number, init: RequestInit, wanted: string): string {
+  const calls = key.recordCalls();
+  key.ask(node, init);
+  const hadSibling = calls.some(({ reply }) => reply.holdsUnseen);
+  return key.expect(wanted) || unless(!hadSibling, { hadSibling });
 }
 
 function nextCoordinator(seed: number): string {
@@ -123,8 +133,7 @@ function nextCoordinator(seed: number): string {
   missedBy(key, b, a);
   cluster.crash(a);
   cluster.world.run(10);
-  key.ask(b, put("new"));
-  return key.expect("new");
+  return replaceAtOnce(key, b, put("new"), "new");
 }
 
 function returningCoordinator(seed: number): string {
@@ -134,8 +143,7 @@ function returningCoordinator(seed: number): string {
   cluster.machines[a].pause(pauseMs);
   missedBy(key, a, b);
   cluster.world.run(pauseMs);
-  key.ask(a, put("new"));
-  return key.expect("new");
+  return replaceAtOnce(key, a, put("new"), "new");
 }
 
 function reopenedLinks(seed: number): string {
@@ -147,11 +155,13 @@ function reopenedLinks(seed: number): string {
     cluster.world.run(400);
     const { id, peers, clock } = key.local(a);
     const send = peers.send.bind(peers);
-    peers.send = (_to, _request, _timeoutMs, _priority, waiter) =>
-      clock.after(0, () => waiter.reject(new PeerError("not-sent", "unreachable", id)));
-    cluster.after(80, () => (peers.send = send));
-    key.ask(a, init);
-    return key.expect(wanted);
+    let isBroken = true;
+    peers.send = (to, request, timeoutMs, priority, waiter) =>
+      isBroken
+        ? clock.after(0, () => waiter.reject(new PeerError("not-sent", "unreachable", id)))
+        : send(to, request, timeoutMs, priority, waiter);
+    cluster.after(80, () => (isBroken = false));
+    return replaceAtOnce(key, a, init, wanted);
   };
   return wrongAfter(put("new"), "new") || wrongAfter(DELETE, "absent");
 }
@@ -261,8 +271,7 @@ function busyWriters(seed: number): string {
   cluster.world.runUntil(Promise.all([...writers, faulty]));
   cluster.quiesce();
   readAll(cluster, history);
-  const never = () => false;
-  const violations = checkSoleWriters(history, { wasWidespread: never, wasSteadyFirst: never });
+  const violations = checkSoleWriters(history, { wasWidespread: () => false });
   return violations.length === 0
     ? ""
     : `${name} for ${forMs} ms: ${storyOf(violations, history, "")}`;

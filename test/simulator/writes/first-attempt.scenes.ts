@@ -109,7 +109,8 @@ function lateReply(seed: number): string {
   const { cluster, a, b, c, assignedBy } = steady(seed);
   const delayMs = 3 * cluster.config.replicaTimeoutMs;
   cluster.world.network.path(cluster.names[a]!, cluster.names[b]!).faults = { delayMs };
-  const { status } = cluster.request(b, PATH, put("x", FIRST));
+  // At `ONE`, nothing else makes the second coordinator ask the other replicas.
+  const { status } = cluster.request(b, PATH, put("x", { ...FIRST, "X-Consistency": "ONE" }));
   const versions = [assignedBy(a), assignedBy(b, c)];
   return unless(status === 204 && versions.join() === "1,0", { status, versions });
 }

@@ -91,6 +91,21 @@ export class Key {
     return [...new Set(all)].join(", or ");
   }
 
+  /** The requests between the nodes that get a reply from now on. */
+  recordCalls() {
+    const calls = [];
+    for (const node of this.cluster.present.filter((one) => this.cluster.isUp(one))) {
+      const { peers } = this.local(node);
+      const send = peers.send.bind(peers);
+      peers.send = (to, request, timeoutMs, priority, waiter) =>
+        send(to, request, timeoutMs, priority, {
+          resolve: (reply) => (calls.push({ request, reply }), waiter.resolve(reply)),
+          reject: (thrown) => waiter.reject(thrown),
+        });
+    }
+    return calls;
+  }
+
   expect(wanted: string): string {
     const shown = this.shownAtLast();
     return unless(shown === wanted, { shown, wanted });

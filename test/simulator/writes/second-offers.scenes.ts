@@ -30,9 +30,9 @@ function loseReply(key: Key, node: number): void {
 }
 
 /** Sends a write whose first reply is lost, runs `meanwhile`, and returns the write's response. */
-function offerTwice(key: Key, init, meanwhile = () => {}, path = PATH) {
+function offerTwice(key: Key, init, meanwhile = () => {}, { path = PATH, from } = {}) {
   const { cluster } = key;
-  const node = key.prng.pick(cluster.present.filter((one) => one !== key.a));
+  const node = from ?? key.prng.pick(cluster.present.filter((one) => one !== key.a));
   loseReply(key, node);
   const sent = cluster.send(node, path, init);
   cluster.world.run(100);
@@ -118,12 +118,15 @@ function neverStored(seed: number): string {
   return [{}, LWW, CACHE].map(wrongOf).join("");
 }
 
-/** The worker's write goes through another coordinator, whose clock is behind that of the second one. */
+/** The clock of the forwarder is ahead of that of the first coordinator. */
 function besideFastClock(seed: number): string {
   const wrongOf = (properties): string => {
     const key = new Key(seed, {}, properties);
-    key.cluster.machines[key.prng.pick([key.b, key.c])].clock.step(4000);
-    offerTwice(key, put("queued"), () => key.ask(key.a, put("done", contextOf(key.ask(key.a)))));
+    const from = key.prng.pick([key.b, key.c]);
+    key.cluster.machines[from].clock.step(4000);
+    key.cluster.world.run(300);
+    const work = () => key.ask(key.a, put("done", contextOf(key.ask(key.a))));
+    offerTwice(key, put("queued"), work, { from });
     return key.expect("done");
   };
   return wrongOf({}) || wrongOf(LWW);
@@ -142,7 +145,7 @@ function unheardFollower(seed: number): string {
   return key.expect("done") || unless(status === 204, { status });
 }
 
-/** Only the third replica has the first version and its follower, which is a blind put at the second one. */
+/** The second replica has neither the first version nor its follower. */
 function onlyQuorumKnows(seed: number): string {
   const key = new Key(seed, {}, LWW);
   const resume = dropAt(key.cluster, key.a, "merge", (to) => to === key.local(key.b).id);
@@ -170,7 +173,7 @@ function touchedTwice(seed: number): string {
     key.ask(key.a, put("session", { "X-TTL": "60" }));
     const touch = { method: "POST", headers: { "X-TTL": "86400" } };
     const logOut = () => key.ask(key.a, put("ending", { "X-TTL": "5" }));
-    offerTwice(key, touch, logOut, TOUCH);
+    offerTwice(key, touch, logOut, { path: TOUCH });
     key.cluster.world.run(6000);
     return key.expect("absent");
   };
@@ -182,19 +185,12 @@ function besideOlderMember(seed: number): string {
     parameters: name === "n3" ? { announcedVersion: VERSIONS.min } : {},
   });
   const key = new Key(seed, { ports });
-  const news = [];
-  for (const node of key.cluster.present) {
-    const { peers } = key.local(node);
-    const send = peers.send.bind(peers);
-    peers.send = (to, request, timeoutMs, priority, waiter) => {
-      if (request.offeredHlc > 0 || request.doubted?.length > 0) news.push("offer");
-      const resolve = (reply) => (reply.holdsUnseen && news.push("unseen"), waiter.resolve(reply));
-      send(to, request, timeoutMs, priority, { resolve, reject: (why) => waiter.reject(why) });
-    };
-  }
+  const calls = key.recordCalls();
   missWhileCutOff(key, put("missed"));
   key.ask(key.b, put("new"));
-  return unless(news.length === 0, { news });
+  const isNew = ({ request, reply }) =>
+    request.offeredHlc > 0 || request.doubted?.length > 0 || reply.holdsUnseen;
+  return unless(calls.length > 0 && !calls.some(isNew), { news: calls.filter(isNew).length });
 }
 
 /** The first replica is cut off while another one coordinates a write. It notices nothing, and gets no hint. */
@@ -239,7 +235,7 @@ function keptSiblings(seed: number): string {
   return key.expect("missed and new");
 }
 
-/** The fourth node has coordinated nothing, so the test plays a replica that has kept a duplicate of the missed value. */
+/** The missed value is a repeat. Its first version comes back later, from a node that has been away all along. */
 function listOfDropped(seed: number): string {
   const key = new Key(seed);
   missWhileCutOff(key, put("missed"));
@@ -279,7 +275,7 @@ function twoAtOnce(seed: number): string {
   return unless(["one", "two", "one and two"].includes(shown), { shown });
 }
 
-/** The put with the context does not wait for the first replica, unless that is its coordinator. */
+/** If the second replica coordinated the put with the context, the first one would miss it. */
 function contextThenBlind(seed: number): string {
   const key = new Key(seed);
   const { cluster, a, b } = key;
@@ -311,9 +307,26 @@ function resentFirstAttempt(seed: number): string {
   return wrongOf(() => ({})) || wrongOf((key) => contextOf(key.ask(key.a)));
 }
 
+/** The second replica has stored the first attempt and hangs, which the first one learns only from its lookup. */
+function retryBesideHungReplica(seed: number): string {
+  const key = new Key(seed);
+  const { cluster, a, b, c } = key;
+  const { clock, cluster: known } = key.local(b);
+  known.aside.set(key.local(a).id, { untilMs: clock.monoMs() + 50 });
+  const resume = dropAt(cluster, b, "merge");
+  void cluster.send(b, PATH, put("twice", { ...FIRST, ...ONE }));
+  cluster.world.run(50);
+  cluster.machines[b].pause(1500);
+  key.ask(a, put("twice", KEYED));
+  key.ask(c, DELETE);
+  resume();
+  return key.expect("absent");
+}
+
 function touchedDuplicate(seed: number): string {
   const wrongOf = (properties): string => {
     const key = new Key(seed, {}, properties);
+    key.cluster.machines[key.a].clock.step(50);
     key.storeTwice(put("session", { "X-TTL": "120" }));
     key.ask(key.b, { method: "POST", headers: { "X-TTL": "86400" } }, TOUCH);
     key.cluster.restart(key.a);
@@ -342,6 +355,7 @@ export const SECOND_OFFER_SCENARIOS: Readonly<Record<string, (seed: number) => s
   "two blind puts do not drop each other": twoAtOnce,
   "a put with a context goes to the first replica": contextThenBlind,
   "both versions of a resent first attempt go with a delete": resentFirstAttempt,
+  "both versions go with a delete if a hung replica has the first": retryBesideHungReplica,
   "a touched write outlives its duplicate": touchedDuplicate,
 };
 
