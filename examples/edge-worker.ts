@@ -24,7 +24,7 @@ export default {
       ...(nodes && { fetch: (url, init) => nodes.fetch(url, init) }),
     });
     const { pathname } = new URL(request.url);
-    // Simultaneous increments add up, on whichever nodes they arrive (docs/merging.md).
+    // Simultaneous increments add up, on whichever nodes they arrive (docs/reference/crdts.md).
     const visits = hutch.bucket<number>("visits");
     const value = await visits.patch(pathname, { increment: 1 }, { signal: request.signal });
     return new Response(`${pathname} was visited ${value} times\n`);

@@ -6,7 +6,7 @@
  *   curl localhost:3000/carts/7
  *
  * A cart is a set of items: two additions at the same time on two nodes become siblings, and the union of both is what is read next. (For amounts,
- * see docs/merging.md.) The session's token goes to the browser as a cookie, so that everybody sees their own additions at once, whichever node answers.
+ * see docs/reference/crdts.md.) The session's token goes to the browser as a cookie, so that everybody sees their own additions at once, whichever node answers.
  */
 
 import { type Context, Hono } from "hono";

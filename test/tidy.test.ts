@@ -248,7 +248,7 @@ describe("what is built and committed, for those who install from git", () => {
     expect(names.filter((name) => prepared.test(name))).toEqual([]);
   });
 
-  test("needs no package that npm warns of on Node 20, which docs/install.md asks for", () => {
+  test("needs no package that npm warns of on Node 20, which docs/reference/installation.md asks for", () => {
     const isWarnedOf = (name: string): boolean => {
       const file = join(root, "node_modules", name, "package.json");
       const wanted = JSON.parse(fs.readFileSync(file, "utf8")).engines?.node;

@@ -1,7 +1,7 @@
 /**
  * `hutch sidecar` beside nginx, each before the same three nodes, over plain HTTP and without tokens.
  *
- * nginx has one worker and the configuration of docs/behind-a-proxy.md, without its TLS, which a sidecar does not
+ * nginx has one worker and the configuration of ops/proxies, without its TLS, which a sidecar does not
  * offer. wrk sends PUTs and GETs of 1 KB to 10,000 random keys, and GETs of one key with `X-Max-Staleness: 1s`, on 64
  * connections. The two take turns in each round, after one round to warm up. A failed request ends the run. The
  * nodes, both proxies and wrk share the cores.
@@ -12,7 +12,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../test/harness/free-port.ts";
-import { blocksOf, pageText } from "../../test/harness/pages.ts";
+import { pageText } from "../../test/harness/pages.ts";
 import { required } from "../../test/harness/prerequisites.ts";
 import { startSidecar } from "../../test/harness/sidecar-process.ts";
 import { Processes, asks } from "../support/clusters.ts";
@@ -92,12 +92,11 @@ async function startNginx(
   ends: AsyncDisposableStack,
 ): Promise<string> {
   const [directory, address] = [temporaryDirectory("nginx"), `127.0.0.1:${freePort()}`];
-  const [site, limits] = blocksOf(pageText("docs/behind-a-proxy.md"))
-    .filter(({ language }) => language === "nginx")
-    .map(({ lines }) => lines.filter((line) => !line.includes("ssl_certificate")).join("\n"));
-  const here = site!
+  const site = pageText("ops/proxies/nginx-site.conf").replaceAll(/.*ssl_certificate.*\n/g, "");
+  const limits = pageText("ops/proxies/nginx-main.conf");
+  const here = site
     .replaceAll(/127\.0\.0\.1:700(\d)/g, (_, number) => new URL(nodeUrls[number - 1]!).host)
-    .replace(/listen .*;/, `listen ${address};`);
+    .replace(/listen 443.*;/, `listen ${address};`);
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
     (name) => `${name}_temp_path ${directory}/${name};`,
   );

@@ -1,4 +1,4 @@
-# kubectl apply -k ops/kubernetes       (docs/install.md says how to make the secret first)
+# kubectl apply -k ops/kubernetes       (README.md says how to make the secret first)
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: hutch

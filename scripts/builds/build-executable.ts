@@ -4,7 +4,7 @@
  *   bun run build:executable                                  for this machine
  *   bun run build:executable --target bun-linux-arm64         for another one; Bun fetches its own binary for it
  *   bun run build:executable --outfile somewhere/hutch
- *   bun run build:executable --aot                            compiled ahead of time, without a JIT (docs/install.md)
+ *   bun run build:executable --aot                            compiled ahead of time, without a JIT
  *
  * The file is made beside its name and renamed, so that a running one is never written to. In the working directory of whoever runs it, nothing is
  * read that was not asked for: `.env` and `bunfig.toml` are for programs under development.

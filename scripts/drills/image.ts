@@ -80,12 +80,14 @@ async function buildImage(): Promise<void> {
   await buildah("build", ...options, "-f", DOCKERFILE, "-t", "hutch", ".");
 }
 
-/** It runs twice on one volume, with the variables of the `docker run` in `install.md`. */
+/** It runs twice on one volume, with the variables of the `docker run` in `installation.md`. */
 async function runImage(): Promise<void> {
   const image: ImageConfig = JSON.parse(await buildah("inspect", "--type=image", "hutch")).Docker
     .config;
   const root = await buildah("mount", await buildah("from", "--pull=never", "hutch"));
-  const command = /^docker run .*/m.exec(readFileSync(join(ROOT, "docs/install.md"), "utf8"))![0];
+  const command = /^docker run .*/m.exec(
+    readFileSync(join(ROOT, "docs/reference/installation.md"), "utf8"),
+  )![0];
   const variables = [...command.matchAll(/-e (\S+)/g)].map(([, variable]) => variable!);
   const container = await Container.create({ directory, root, image, variables });
   const hutch = (...words: readonly string[]): Promise<string> =>

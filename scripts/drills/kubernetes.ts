@@ -21,6 +21,7 @@ import { ControlPlane } from "./kubernetes/control-plane.ts";
 import { condaPrograms, needs, ROOT, run } from "./programs.ts";
 import { eventually } from "../../test/harness/until.ts";
 
+const PAGE = readFileSync(join(ROOT, "ops/kubernetes/README.md"), "utf8");
 /** Of the nodes, the backup and the autoscaler. */
 const POD_COUNT = 5;
 
@@ -51,14 +52,14 @@ try {
 }
 
 /** The commands of a section's `sh` blocks, up to the next heading. */
-function commandsOf(page: string, heading: string): string[] {
-  const sections = readFileSync(join(ROOT, "docs", page), "utf8").split(/^##+ /m);
+function commandsOf(heading: string): string[] {
+  const sections = PAGE.split(/^##+ /m);
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
   const blocks = [...section.matchAll(/^```sh.*\n([^`]+)\n```/gm)].map(([, block]) => block!);
   const commands = blocks
     .filter((block) => block.includes("kubectl "))
     .flatMap((block) => block.split("\n"));
-  assert(commands.length > 0, `${page} has commands under "${heading}"`);
+  assert(commands.length > 0, `the page has commands under "${heading}"`);
   return commands;
 }
 
@@ -81,9 +82,9 @@ async function install(): Promise<void> {
   cpSync(at("ops/systemd/hutch-backup.env"), at("backup.env"));
   mkdirSync(at("bin"));
   symlinkSync(join(ROOT, "hutch"), at("bin/hutch"));
-  await follow(commandsOf("install.md", "Kubernetes"));
-  await follow(commandsOf("backup.md", "Schedule"));
-  await follow(commandsOf("scaling.md", "On Kubernetes"));
+  await follow(commandsOf("Install"));
+  await follow(commandsOf("Backups"));
+  await follow(commandsOf("Autoscaling"));
   await eventually(async () => assert.equal((await pods()).length, POD_COUNT));
   await checkReferences("http://hutch:7001");
   console.log(`${POD_COUNT} pods are admitted as restricted`);
@@ -143,11 +144,14 @@ async function checkInitContainer(): Promise<void> {
 }
 
 async function enableTls(): Promise<void> {
-  await follow(commandsOf("install.md", "TLS"));
+  await follow(commandsOf("TLS"));
   await shell("sed -i 's/^#components/components/' ops/kubernetes/kustomization.yaml");
   // The commands in the page's text: applying again, the restarts, and deleting a pod.
-  const page = readFileSync(join(ROOT, "docs", "install.md"), "utf8");
-  await follow(page.match(/(?<=`)kubectl (?:apply|rollout) [^`]+|^kubectl delete .*/gm)!);
+  await follow(
+    PAGE.split("## Backups")[0]!.match(
+      /(?<=`)kubectl (?:apply|rollout) [^`]+|^kubectl delete .*/gm,
+    )!,
+  );
   await eventually(async () => {
     const { containers, volumes }: PodSpec = JSON.parse(
       await kubectl("get pod hutch-1 -o json"),

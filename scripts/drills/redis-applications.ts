@@ -3,7 +3,7 @@
  *
  * All programs run on a new cluster for each of `SET_UPS`, and get its `redis-multi-key` in `MULTI_KEY`.
  * Each program of `redis-applications/` gets the addresses of two different nodes in `REDIS_URL` and `OTHER_REDIS_URL`,
- * prints what it has checked, and fails where a check does. The list of docs/from-redis.md comes from these runs.
+ * prints what it has checked, and fails where a check does. The list of docs/reference/redis.md comes from these runs.
  *
  * The npm packages are installed here. The other programs need Python with redis-py and Django 4 or later (`PYTHON`
  * names the interpreter), and Debian's redis-tools, ruby-activesupport, ruby-redis, php-laravel-framework, php-redis,

@@ -4,9 +4,11 @@ import { join } from "node:path";
 import { withHeadline, withReadmeTable } from "../../bench/headline/readme-block.ts";
 import { readResults } from "../../bench/headline/results.ts";
 import { ratios } from "./draw-ratios.ts";
+import { withRedisSummary } from "./redis-summary.ts";
 import { bucketPropertiesPage } from "./reference/bucket-properties.ts";
 import { commandsPage } from "./reference/commands.ts";
 import { exitCodesPage } from "./reference/exit-codes.ts";
+import { findingsPage } from "./reference/findings.ts";
 import { limitsPage } from "./reference/limits.ts";
 import { settingsPage } from "./reference/settings.ts";
 import { restPage } from "./rest-doc.ts";
@@ -16,7 +18,10 @@ const ROOT = join(import.meta.dir, "..", "..");
 
 export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
   "README.md": () =>
-    withReadmeTable(readFileSync(join(ROOT, "README.md"), "utf8"), readResults("results.json")),
+    withRedisSummary(
+      withReadmeTable(readFileSync(join(ROOT, "README.md"), "utf8"), readResults("results.json")),
+      readFileSync(join(ROOT, "bench/README.md"), "utf8"),
+    ),
   "docs/reference/figures.md": () =>
     withHeadline(
       readFileSync(join(ROOT, "docs/reference/figures.md"), "utf8"),
@@ -27,6 +32,7 @@ export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
   "docs/reference/bucket-properties.md": bucketPropertiesPage,
   "docs/reference/commands.md": commandsPage,
   "docs/reference/exit-codes.md": exitCodesPage,
+  "docs/reference/findings.md": findingsPage,
   "docs/reference/limits.md": limitsPage,
   "docs/reference/rest.md": restPage,
   "docs/reference/settings.md": settingsPage,

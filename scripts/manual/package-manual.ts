@@ -1,8 +1,10 @@
 /** The manual of the npm package, which has no sources or tests for its links to lead to. */
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import manifest from "../../package.json" with { type: "json" };
 
-const PARTS = ["README.md", "CHANGELOG.md", "docs", "bench/README.md", "examples/shop"];
+const EXAMPLES = manifest.files.filter((path) => path.startsWith("examples/"));
+const PARTS = ["README.md", "CHANGELOG.md", "docs", "bench/README.md", ...EXAMPLES];
 /** Code is matched too, so that a call such as `a[0](b)` is not taken for a link. */
 const CODE_OR_LINK = /^```[^]*?^```$|`[^`\n]*`|\[([^[\]\n]+)\]\(([^):#\s]+)(?:#[^)\s]*)?\)/gm;
 

@@ -49,7 +49,7 @@ hutch: a cluster of 3 nodes is running
 - **Parameters.** Most [headers](#http-headers) can be sent as query parameters instead, such as \`?ttl=60\`. See also [options that a route does not take](#options-that-a-route-does-not-take).
 - **Responses** carry \`X-Request-Id\`, \`X-Node\` and \`Cache-Control: no-store\`. \`HEAD\` is \`GET\` without the body.
 - **Errors** are problem documents (RFC 9457) with a stable [\`code\`](#codes).
-- **Roles** apply if the cluster has [tokens](../security.md#tokens).`;
+- **Roles** apply if the cluster has [tokens](security.md#tokens).`;
 
 const TAIL = `## Options that a route does not take
 
@@ -71,7 +71,7 @@ One rule holds for all routes on keys or on a bucket, and for all others that ch
 ## Unusual keys and requests
 
 - A URL cannot carry the segments \`.\` and \`..\`, or bytes that are not UTF-8: \`%FF\` is HTTP 400, and the raw byte arrives as U+FFFD. Send such a key in base64url, with \`/v1/kv64\` or \`/v1/touch64\` in place of \`/v1/kv\` or \`/v1/touch\`.
-- Some [proxies](../behind-a-proxy.md#traefik) merge the slashes of \`//\`. Send a key with \`//\` or a leading \`/\` in base64url too, as hutch's own clients do.
+- Some [proxies](proxies.md#configurations) merge the slashes of \`//\`. Send a key with \`//\` or a leading \`/\` in base64url too, as hutch's own clients do.
 - Write a backslash as \`%5C\`, or it arrives as a slash.
 - A write of a value with \`Content-Range\` is HTTP 400.
 - If the HTTP server itself refuses a request, as it does oversized headers, the error is not a problem document.

@@ -3,7 +3,7 @@ import { z } from "zod";
 import type { Fact, NodeFacts } from "./node-reports.ts";
 import { NUMBER, type ReportOf, TEXT, TEXTS } from "./report-parts.ts";
 
-/** Scripts match on these codes, so they never change. docs/operations.md describes each. */
+/** Scripts match on these codes, so they never change. docs/reference/findings.md describes each. */
 export const FINDING_CODES = [
   "node-down",
   "node-unreachable",

@@ -136,6 +136,7 @@ const ONE_KEY = [
     summary64: "Delete a key given in base64url",
     ...WRITE,
     data: KEY_DELETE,
+    problems: WRITE_PROBLEMS.filter((code) => code !== "quota-exceeded"),
     answers: { 204: "deleted, or already absent" },
     handle: removeKey,
   },

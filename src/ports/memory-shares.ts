@@ -5,7 +5,7 @@
  */
 import type { MemoryPressure } from "./memory.ts";
 
-/** The memory that a large node needs besides its cache buckets (docs/scaling.md). */
+/** The memory that a large node needs besides its cache buckets (docs/reference/sizing.md). */
 const PROCESS_BYTES = 512 * 1024 * 1024;
 /** A busy node needs about this much, however small its limit is. */
 const PROCESS_BYTES_MIN = 160 * 1024 * 1024;

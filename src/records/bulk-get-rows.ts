@@ -6,7 +6,7 @@
  *
  * A user's own row without `--key` may look the same. So an object is read in this way only if wrangler's last line
  * follows it, or if it has the first form and is the whole input. It is held back until the next row shows that.
- * Newer versions of wrangler print no such line, so `docs/import.md` has a script that makes records of their output.
+ * Newer versions of wrangler print no such line, so `examples/save-kv.mjs` makes records of their output.
  */
 import { HutchError, attempt } from "../base/errors.ts";
 import { isObject } from "./dynamodb-item.ts";

@@ -4,7 +4,7 @@
  *   converged   equal replicas, trees that match their records, no record on a node that is no replica, no garbage
  *   whole       one ring, no hint, no damage and no quarantine without a cause, no node that runs after it has left
  *   idle        no waiter in a queue, no open watch, no pinned snapshot, no running job
- *   lean        tables and blobs are within their bound (docs/scaling.md#disk-space-comes-back)
+ *   lean        tables and blobs are within their bound (docs/reference/sizing.md#dead-bytes)
  */
 import { checkQuarantine } from "../checkers/amnesty.ts";
 import { checkNoHints, checkOneRing } from "../checkers/calm.ts";

@@ -12,7 +12,7 @@ import { raiseFirewall } from "./firewall.ts";
 import type { FaultyHost } from "./plan.ts";
 
 const PROBE_EVERY_MS = 250;
-/** A fault is noticed within this time (docs/operations.md), or within so many gossip intervals if that is longer. */
+/** A fault is noticed within this time (docs/reference/cluster.md), or so many gossip intervals if that is longer. */
 const NOTICE_MS = 15_000;
 const NOTICE_INTERVALS = 15;
 /** The wait ends earlier if the healthy nodes have used each other, and only each other, for this long. */

@@ -194,7 +194,7 @@ describeUnless(WHY_NO_S3)("faults of the service", () => {
     };
     for (const [permission, request] of Object.entries(requests)) {
       await expect(request()).rejects.toThrow(permission);
-      expect(pageText("docs/backup.md")).toContain(permission);
+      expect(pageText("docs/reference/backups.md")).toContain(permission);
     }
   });
 

@@ -245,7 +245,7 @@ test("the responses about a node", async () => {
     await get(path, { "if-none-match": (await get(path)).headers.get("etag") }, 304);
 });
 
-test("the client of docs/python.md is generated, type-checks under strict, and runs", async () => {
+test("the client of docs/reference/openapi.md is generated, type-checks under strict, and runs", async () => {
   const run = async (...words: string[]): Promise<string> => {
     const child = Bun.spawn([process.execPath, ...words], {
       cwd: directory,
@@ -270,9 +270,9 @@ test("the client of docs/python.md is generated, type-checks under strict, and r
   const url = server.isSidecar ? relay.url.origin : server.url;
   const here = (lines: readonly string[]) =>
     lines.join("\n").replaceAll("http://127.0.0.1:7001", url);
-  const [command, program] = blocksOf(pageText("docs/python.md"))
-    .filter(({ language }) => language !== "python")
-    .map(({ lines }) => here(lines));
+  const [command, program] = blocksOf(pageText("docs/reference/openapi.md")).map(({ lines }) =>
+    here(lines),
+  );
   symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
   const [, tool, ...words] = command!.split(" ");
   await run(`node_modules/.bin/${tool}`, ...words);

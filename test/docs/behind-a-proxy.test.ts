@@ -1,5 +1,5 @@
 /**
- * The configurations of docs/behind-a-proxy.md as they stand there, in front of three nodes: only ports, certificates and the addresses of the nodes are
+ * The configurations of ops/proxies as they stand there, in front of three nodes: only ports, certificates and the addresses of the nodes are
  * others. A proxy that is not installed is named on standard error (`apt-get install nginx haproxy caddy`).
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
@@ -24,20 +24,11 @@ import { required } from "../harness/prerequisites.ts";
 const NAME = "hutch.example";
 const CERTIFICATE = readFileSync(join(ROOT, "test/fixtures/tls/cert-1.pem"), "utf8");
 const KEY = readFileSync(join(ROOT, "test/fixtures/tls/key-1.pem"), "utf8");
-const [HTTP_PART] = pageText("docs/behind-a-proxy.md").split("## Traefik");
-const [SITES, NGINX_LIMITS] = partitionBlocks();
-const blocks = new Map(SITES.map(({ language, lines }) => [language, `${lines.join("\n")}\n`]));
+const NGINX_LIMITS = pageText("ops/proxies/nginx-main.conf");
+const SITES = { nginx: "nginx-site.conf", haproxy: "haproxy.cfg", caddy: "Caddyfile" };
+const NODE_SETTINGS = blocksOf(pageText("docs/reference/proxies.md"))[0]!.lines.join("\n");
 
-/** One block of nginx belongs into its main file. */
-function partitionBlocks() {
-  const all = blocksOf(HTTP_PART);
-  const limits = all.find(({ lines }) =>
-    lines.some((line) => line.includes("worker_connections")),
-  )!;
-  return [all.filter((block) => block !== limits), limits.lines.join("\n")] as const;
-}
-
-/** What a proxy needs besides the block of the page, and how it is started in the foreground. */
+/** What a proxy needs besides its file of ops/proxies, and how it is started in the foreground. */
 const PROXIES = {
   nginx: (directory: string) => {
     // Where root starts it, its workers could not write into the directory of the test.
@@ -45,7 +36,7 @@ const PROXIES = {
     const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
       .map((each) => `${each}_temp_path ${directory}/${each};`)
       .join(" ");
-    const whole = `${user} daemon off; pid ${directory}/pid; ${NGINX_LIMITS} http { access_log off; gzip on; ${paths} include site; }`;
+    const whole = `${user} daemon off; pid ${directory}/pid;\n${NGINX_LIMITS} http { access_log off; gzip on; ${paths} include site; }`;
     writeFileSync(join(directory, "nginx.conf"), whole);
     return ["-e", "stderr", "-p", directory, "-c", join(directory, "nginx.conf")];
   },
@@ -64,24 +55,19 @@ const names = Object.keys(PROXIES) as ProxyName[];
 const ports = new Map(names.map((name) => [name, freePort()]));
 const originOf = (name: ProxyName): string => `https://${NAME}:${ports.get(name)}`;
 
-/** The block of the page for this machine. */
+/** The file of ops/proxies for this machine. */
 function siteOf(name: ProxyName, directory: string, cluster: ClusterProcess): string {
   const files = { cert: join(directory, "cert.pem"), key: join(directory, "key.pem") };
   writeFileSync(files.key, name === "haproxy" ? CERTIFICATE + KEY : KEY);
   writeFileSync(files.cert, CERTIFICATE);
   const port = ports.get(name)!;
-  return blocks
-    .get(name)!
+  return pageText(`ops/proxies/${SITES[name]}`)
     .replaceAll(/127\.0\.0\.1:700(\d)/g, (_, index) => new URL(cluster.url(index - 1)).host)
     .replace(/(listen |bind :)443/, `$1${port}`)
-    .replace(/^hutch\.example \{/, `${NAME}:${port} {\n\ttls ${files.cert} ${files.key}`)
+    .replace(/^hutch\.example \{/m, `${NAME}:${port} {\n\ttls ${files.cert} ${files.key}`)
     .replace("/etc/ssl/hutch.example.pem", files.cert)
     .replace(/\/etc\/\S+hutch\.example\.\w+/, files.key);
 }
-
-test("the page has a block for every proxy", () => {
-  expect([...blocks.keys()]).toEqual(["toml", ...names]);
-});
 
 // The tests below run with the proxies that are installed. Each missing one is listed as a skip.
 for (const name of names.filter((each) => lacking(each) !== undefined))
@@ -156,7 +142,7 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
       const config = join(directory, "hutch.toml");
       // The origins of the page, with the ports of this test.
       const origins = names.map(originOf).join();
-      writeFileSync(config, blocks.get("toml")!.replace(`https://${NAME}`, origins));
+      writeFileSync(config, NODE_SETTINGS.replace(`https://${NAME}`, origins));
       const args = ["--config", config, "--partitions", "16"];
       if (lackingLoopbackAddresses() === undefined) relay = await PeerRelay.start(3);
       const argsOf = (index: number) => relay?.argsOf(index) ?? [];

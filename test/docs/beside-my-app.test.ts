@@ -1,4 +1,4 @@
-/** docs/beside-my-app.md as its reader follows it, in an application of its own. `npm install` of a git URL is tried by e2e/install/install.test.ts. */
+/** docs/start.md in an application of its own, and the sidecar of docs/clients.md and of ops/. `npm install` of a git URL is tried by e2e/install/install.test.ts. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,13 +11,13 @@ import { until } from "../harness/until.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 import { hutchInShell } from "../harness/program.ts";
+import { blockWith } from "../support/guide.ts";
 import { typeErrors } from "../support/manifest-types.ts";
 import { makeCredentials } from "../support/node-credentials.ts";
 
-const blocks = blocksOf(pageText("docs/beside-my-app.md"));
-const textsIn = (language) =>
-  blocks.filter((block) => block.language === language).map(({ lines }) => lines.join("\n"));
-const [application, withNode] = textsIn("ts");
+const blocks = ["docs/start.md", "docs/clients.md"].flatMap((page) => blocksOf(pageText(page)));
+const textWith = (words) => blockWith(blocks, words).lines.join("\n");
+const yamlOf = (path) => YAML.parse(pageText(path));
 const directory = mkdtempSync(join(tmpdir(), "hutch-beside-"));
 const url = `http://127.0.0.1:${freePort()}`;
 const environment = { ...process.env, BUN_BE_BUN: "1", NO_COLOR: "1" };
@@ -50,20 +50,20 @@ beforeAll(() => {
   mkdirSync(join(modules, ".bin"), { recursive: true });
   symlinkSync(ROOT, join(modules, "hutch"));
   symlinkSync("../hutch/hutch", join(modules, ".bin", "hutch"));
-  writeFileSync(join(directory, "package.json"), textsIn("json")[0]);
-  writeFileSync(join(directory, "app.js"), application);
+  writeFileSync(join(directory, "package.json"), "{}");
+  writeFileSync(join(directory, "app.mjs"), textWith("process.env.HUTCH_URL"));
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 testUnless(lacking("npm"))("a node, its address in .env, the program", async () => {
-  const [install, env] = textsIn("sh");
-  expect(pageText("docs/install.md")).toContain(`\n${install}\n`);
+  const serve = textWith("npm install").split("\n").at(-1);
+  const [, application] = /`(node --env-file[^`]+)`/.exec(pageText("docs/start.md"));
   const peer = `127.0.0.1:${freePort()}`;
-  const node = start("npm run hutch", { HUTCH_LISTEN: new URL(url).host, HUTCH_PEER: peer });
+  const node = start(serve, { HUTCH_LISTEN: new URL(url).host, HUTCH_PEER: peer });
   try {
     await until("the node is ready", () => isOk(`${url}/readyz`));
-    expect(await run(env, { HUTCH_URL: url })).toBe("");
-    await run("npm start");
+    expect(await run(textWith("hutch env"), { HUTCH_URL: url })).toBe("");
+    await run(application);
     expect(await (await fetch(`${url}/v1/kv/drafts/1`)).json()).toBe("hello");
   } finally {
     // Ctrl-C reaches npm and what it runs.
@@ -73,12 +73,12 @@ testUnless(lacking("npm"))("a node, its address in .env, the program", async () 
 });
 
 test("a test with a node of its own", async () => {
-  writeFileSync(join(directory, "drafts.ts"), withNode);
+  writeFileSync(join(directory, "drafts.ts"), textWith("hutch/dev"));
   expect(await run(`"${process.execPath}" drafts.ts`)).toBe("hello\n");
 });
 
 test("in Compose the node answers to the name by which the application asks", async () => {
-  const { services, volumes } = YAML.parse(textsIn("yaml")[0]);
+  const { services, volumes } = yamlOf("ops/docker/beside-an-app.yaml");
   const { app, hutch: own } = services;
   const { config, warnings } = loadConfig({ environment: own.environment, flags: {} });
   expect(warnings).toEqual([]);
@@ -100,7 +100,7 @@ test("in Compose the node answers to the name by which the application asks", as
 });
 
 testUnless(lacking("curl"))("a sidecar, and a plain call to it", async () => {
-  const [, , sidecar, call] = textsIn("sh");
+  const [sidecar, call] = ["hutch sidecar", "/visits/home -d"].map(textWith);
   const node = await NodeProcess.start(join(directory, "behind-a-sidecar"));
   const address = `127.0.0.1:${freePort()}`;
   const command = sidecar
@@ -145,7 +145,7 @@ async function expectServing({ args, variables, check, appUrl }) {
 }
 
 test("the sidecar of Compose passes the image's health check, and serves the application", async () => {
-  const { app, hutch: own } = YAML.parse(textsIn("yaml")[1]).services;
+  const { app, hutch: own } = yamlOf("ops/sidecar/compose.yaml").services;
   expect(app.network_mode).toBe("service:hutch");
   expect(own.volumes[0].split(":")[1]).toBe(own.environment.HUTCH_CA);
   const [, check] = /^HEALTHCHECK .* CMD (.*)$/m.exec(pageText("ops/docker/Dockerfile"));
@@ -158,10 +158,10 @@ test("the sidecar of Compose passes the image's health check, and serves the app
 });
 
 test("the pod has the fields of the API, and its sidecar passes its probe and serves", async () => {
-  const pod = YAML.parse(textsIn("yaml")[2]);
+  const pod = yamlOf("ops/sidecar/pod.yaml");
   expect(typeErrors([pod])).toBe("");
   const [{ args, env, startupProbe }] = pod.spec.initContainers;
-  expect(pageText("docs/install.md")).toContain(`\`${args[1].replace("--url=", "")}\``);
+  expect(pageText("ops/kubernetes/README.md")).toContain(`\`${args[1].replace("--url=", "")}\``);
   await expectServing({
     args,
     variables: env.map(({ name }) => name),

@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Hono } from "hono";
+import { add } from "../../examples/compare-and-swap.ts";
 import { cartsApp } from "../../examples/hono-carts.ts";
 import { buckets } from "../../examples/shop/buckets.ts";
 import { cart } from "../../examples/shop/cart.ts";
@@ -17,7 +18,7 @@ import { session } from "../../examples/shop/session.ts";
 import { HutchClient, SiblingsError } from "../../src/client/index.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { ClusterProcess, hutch } from "../harness/node-process.ts";
-import { blocksOf, pageText } from "../harness/pages.ts";
+import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 import { required } from "../harness/prerequisites.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 import { until } from "../harness/until.ts";
@@ -124,12 +125,8 @@ function runBlock(page, mark, { own, replacing = {}, result = "undefined", upTo 
   return block(own, SiblingsError, { log() {} });
 }
 
-test("strong.md: compare-and-swap over HTTP", () =>
+test("examples/compare-and-swap.ts", () =>
   inEachState("strong", 10, async ({ key, isLive, expiresAt }) => {
-    const add = await runBlock("strong.md", "function add(", {
-      upTo: "const seats",
-      result: "add",
-    });
     await race(({ url }) => add(`${url}/v1/kv/strong/${key}`, 1));
     expect(await stored("strong", key)).toEqual({
       values: [isLive ? 12 : 2],
@@ -137,11 +134,13 @@ test("strong.md: compare-and-swap over HTTP", () =>
     });
   }));
 
-test("strong.md: compare-and-swap with update", () =>
+test("consistency.md: compare-and-swap with update", () =>
   inEachState("names", 10, async ({ key, isLive, expiresAt }) => {
     const replacing = { 'await stock.put("tickets", 2);': "", tickets: key };
     const block = { replacing, upTo: "await Promise.all", result: "buy()" };
-    const bought = await race(({ own }) => runBlock("strong.md", "const buy", { own, ...block }));
+    const bought = await race(({ own }) =>
+      runBlock("consistency.md", "const buy", { own, ...block }),
+    );
     expect(bought.map(({ value }) => value).sort()).toEqual(isLive ? [8, 9] : [0, 0]);
     expect(await stored("names", key)).toEqual({ values: [isLive ? 8 : 0], expiries: [expiresAt] });
   }));
@@ -155,21 +154,12 @@ const claimsOneName = (claim) =>
     expect((await stored("names", key)).values).toEqual(isLive ? ["old"] : winners);
   });
 
-test("strong.md: a unique name", () =>
-  claimsOneName(({ own, who }, key) =>
-    runBlock("strong.md", "function isMine", {
-      own,
-      upTo: "console.log",
-      result: `isMine("${key}", "${who}")`,
-    }),
-  ));
-
-test("strong.md: a lock", () =>
+test("consistency.md: a lock", () =>
   inEachState("names", "old", async ({ key, isLive }) => {
     const block = { replacing: { "nightly-report": key }, upTo: "if (lease ===", result: "lease" };
     const bothHaveTried = CALLERS.map(() => Promise.withResolvers());
     const held = await race(async ({ own, index }) => {
-      await using lease = await runBlock("strong.md", ".lease(", { own, ...block }).finally(
+      await using lease = await runBlock("consistency.md", ".lease(", { own, ...block }).finally(
         bothHaveTried[index].resolve,
       );
       await Promise.all(bothHaveTried.map(({ promise }) => promise));
@@ -180,26 +170,17 @@ test("strong.md: a lock", () =>
   }));
 
 async function addInPython(url, bucket, key, item) {
-  const definitions = blocksOf(pageText("docs/python.md"))
-    .filter(
-      ({ language, lines }) =>
-        language === "python" && lines.some((line) => /^(def|import) /.test(line)),
-    )
-    .flatMap(({ lines }) => lines.filter((line) => !/^\w+\(/.test(line)));
-  const program = [
-    ...definitions,
-    `HUTCH = "${url}"`,
-    `add_to_cart("${bucket}", "${key}", "${item}")`,
-  ];
-  const child = Bun.spawn([required("python3-requests"), "-c", program.join("\n")], {
+  const program = `from carts import add_to_cart; add_to_cart("${bucket}", "${key}", "${item}")`;
+  const child = Bun.spawn([required("python3-requests"), "-B", "-c", program], {
+    cwd: join(ROOT, "examples/python"),
     stderr: "pipe",
-    env: { ...process.env, no_proxy: "127.0.0.1" },
+    env: { ...process.env, no_proxy: "127.0.0.1", HUTCH_URL: url },
   });
   expect([await child.stderr.text(), await child.exited]).toEqual(["", 0]);
 }
 
 for (const kind of Object.keys(KINDS))
-  testUnless(lacking("python3-requests"))(`python.md: read, merge and write, ${kind}`, () =>
+  testUnless(lacking("python3-requests"))(`carts.py: read, merge and write, ${kind}`, () =>
     inEachState(kind, ["old"], async ({ key, old, isLive, expiresAt }) => {
       await race(({ url, who }) => addInPython(url, kind, key, who));
       const raced = await stored(kind, key);
@@ -215,7 +196,7 @@ for (const kind of Object.keys(KINDS))
   );
 
 testUnless(lacking("python3-requests"))(
-  "python.md: a cart that expires between the read and the write",
+  "carts.py: a cart that expires between the read and the write",
   async () => {
     const [carts, key] = [client.bucket("ordinary"), newKey()];
     const statuses = [];
@@ -249,18 +230,18 @@ testUnless(lacking("python3-requests"))(
   },
 );
 
-test.each(Object.keys(KINDS))("client-writes.md: update, %s", (kind) =>
+test.each(Object.keys(KINDS))("clients.md: update, %s", (kind) =>
   inEachState(kind, ["old"], async ({ key, old, expiresAt }) => {
     await race(({ own, who }) => {
       const replacing = { '"tags"': `"${kind}"`, '"home"': `"${key}"`, '"new"': `"${who}"` };
-      return runBlock("client-writes.md", "tags.update", { own, replacing });
+      return runBlock("clients.md", "tags.update", { own, replacing });
     });
     const { values, expiries } = await stored(kind, key);
     expect([unionOf(values), expiries]).toEqual([[...CALLERS, ...old], [expiresAt]]);
   }),
 );
 
-test("client-writes.md: siblings", () =>
+test("reference/client.md: siblings", () =>
   inEachState("notes", "old", async ({ key, state, isLive, expiresAt }) => {
     const notes = client.bucket("notes");
     // A new key has no context with which to make siblings.
@@ -268,17 +249,17 @@ test("client-writes.md: siblings", () =>
     const { context } = await notes.getEntry(key);
     for (const who of CALLERS) await notes.put(key, who, { context, ttl: "keep" });
     const replacing = { '"2"': `"${key}"` };
-    await race(({ own }) => runBlock("client-writes.md", "error.siblings", { own, replacing }));
+    await race(({ own }) => runBlock("reference/client.md", "error.siblings", { own, replacing }));
     expect(await stored("notes", key)).toEqual({
       values: ["bob\nann"],
       expiries: [isLive ? expiresAt : undefined],
     });
   }));
 
-test("client-writes.md: a web form", () =>
+test("clients.md: a web form", () =>
   inEachState("notes", "old", async ({ key, expiresAt }) => {
     const block = { upTo: "const form", result: "{ openForm, saveForm }" };
-    const formsOf = (own) => runBlock("client-writes.md", "function openForm", { own, ...block });
+    const formsOf = (own) => runBlock("clients.md", "function openForm", { own, ...block });
     await race(async ({ own, who }) => {
       const form = await (await formsOf(own)).openForm(key);
       await (await formsOf(own)).saveForm(key, { ...form, text: who });
@@ -288,7 +269,7 @@ test("client-writes.md: a web form", () =>
     expect((await stored("notes", key)).expiries).toEqual([expiresAt]);
   }));
 
-test.each(Object.keys(KINDS))("client.md: getOrSet, %s", (kind) =>
+test.each(Object.keys(KINDS))("clients.md: getOrSet, %s", (kind) =>
   inEachState(kind, "old", async ({ key, isLive }) => {
     const shown = await race(({ own, who }) => {
       const replacing = {
@@ -297,7 +278,7 @@ test.each(Object.keys(KINDS))("client.md: getOrSet, %s", (kind) =>
         "<h1>About</h1>": who,
         "console.log": "return ",
       };
-      return runBlock("client.md", "pages.getOrSet", { own, replacing });
+      return runBlock("clients.md", "pages.getOrSet", { own, replacing });
     });
     const { values, expiries } = await stored(kind, key);
     expect(shown).toEqual([...values, ...values]);
@@ -320,14 +301,14 @@ test("examples/hono-carts.ts", () =>
 const visiting = (id, routes) =>
   new Hono().use((c, next) => (c.set("id", id), c.set("session", {}), next())).route("/", routes);
 
-test("recipes.md: a unique name", () =>
+test("the shop: a unique name", () =>
   claimsOneName(async ({ own, who }, body) => {
     const { status } = await visiting(who, name(own)).request("/", { method: "PUT", body });
     expect([204, 409]).toContain(status);
     return status === 204;
   }));
 
-test("recipes.md: a session keeps the last write, and an absent one does not return", () =>
+test("the shop: a session keeps the last write, and an absent one does not return", () =>
   inEachState(
     "sessions",
     { name: "old" },
@@ -349,7 +330,7 @@ test("recipes.md: a session keeps the last write, and an absent one does not ret
     () => crypto.randomUUID(),
   ));
 
-test("recipes.md: an item that is added during an order stays in the cart", async () => {
+test("the shop: an item that is added during an order stays in the cart", async () => {
   const carts = client.bucket("carts");
   const inState = async (state) => {
     const id = newKey();
@@ -379,7 +360,7 @@ test("recipes.md: an item that is added during an order stays in the cart", asyn
   ]);
 });
 
-test("recipes.md: a checkout subtracts what it has ordered, and a second click orders nothing", async () => {
+test("the shop: a checkout subtracts what it has ordered, and a second click orders nothing", async () => {
   const id = newKey();
   await client.bucket("carts").patch(id, { increment: { tea: 3 } });
   const ask = (routes, path, method) => visiting(id, routes).request(path, { method });
@@ -400,7 +381,7 @@ test("recipes.md: a checkout subtracts what it has ordered, and a second click o
   expect(await (await ask(cart(client), "/", "GET")).json()).toEqual({});
 });
 
-test("recipes.md: two simultaneous checkouts both order, and both subtract", async () => {
+test("the shop: two simultaneous checkouts both order, and both subtract", async () => {
   const id = newKey();
   await client.bucket("carts").patch(id, { increment: { tea: 3 } });
   const order = async ({ own }) =>
@@ -409,16 +390,16 @@ test("recipes.md: two simultaneous checkouts both order, and both subtract", asy
   expect(await client.bucket("carts").get(id)).toEqual({ tea: -3 });
 });
 
-test("recipes.md: the index gives an address to one user", () =>
+test("the shop: the index gives an address to one user", () =>
   inEachState("emails", "former", async ({ key }) => {
     const results = await race(({ own, who }) => setEmail(own, `${who} ${key}`, key));
     const winners = CALLERS.filter((_, index) => results[index]).map((who) => `${who} ${key}`);
     expect(winners).toEqual([(await findUser(client, key)).id]);
   }));
 
-test("tour.md: two writes with the context of a read", () =>
+test("start.md: two writes with the context of a read", () =>
   inEachState("cart", "old", async ({ key }) => {
-    expect(pageText("docs/tour.md")).toContain("$ C=$(hutch get cart/7 --context-only)");
+    expect(pageText("docs/start.md")).toContain("$ C=$(hutch get cart/7 --context-only)");
     const results = await race(async ({ url, who }) => {
       const run = (...words) => hutch(words, { environment: { HUTCH_URL: url } });
       const read = await run("get", `cart/${key}`, "--context-only");

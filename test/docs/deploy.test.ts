@@ -23,6 +23,7 @@ import {
 import { directoryOf, makeDirectory, removeRun, runNameOf } from "../harness/nemesis/scratch.ts";
 import { deployCommands } from "../harness/drills/deploy-page.ts";
 import { blocksOf, pageText } from "../harness/pages.ts";
+import { blockWith } from "../support/guide.ts";
 import { makeMachines } from "../support/fakes/stand-in-machines.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 import { until } from "../harness/until.ts";
@@ -35,10 +36,16 @@ const add = deployCommands("Add a machine");
 const renew = deployCommands("Renew certificates");
 const token = deployCommands("Change tokens or settings");
 const newToken = deployCommands("Replace a token");
-const newKey = deployCommands("Replace a leaked private key");
+const newKey = deployCommands("Private key leaked", "docs/runbooks.md");
+const restore = deployCommands("Try a restore");
+const [sidecar, call] = ["./hutch sidecar", "curl "].map((words) =>
+  blockWith(blocksOf(pageText("docs/deploy.md")), words).lines.join("\n"),
+);
 const foundAgain = deployCommands("Rebuild after the loss of all disks");
 /** The drill on real systemd runs these blocks. */
-const DRILLED_ONLY = ["Replace a lost machine", "Remove a machine", "Upgrade"].map(deployCommands);
+const DRILLED_ONLY = ["Replace a lost machine", "Remove a machine", "Upgrade"].map((heading) =>
+  deployCommands(heading),
+);
 /** `test/e2e/set-up/growing.test.ts` runs this block. */
 const BY_HAND = [deployCommands("Without `hutch init`")];
 const OPERATOR = ". deploy/operator/operator.env";
@@ -105,7 +112,7 @@ afterAll(async () => {
 
 test("seven commands start three secured nodes, each at its first attempt", async () => {
   expect(blocksOf(pageText("docs/deploy.md"))).toHaveLength(
-    9 + DRILLED_ONLY.length + BY_HAND.length,
+    11 + DRILLED_ONLY.length + BY_HAND.length,
   );
   expect(install.split("\n")).toHaveLength(7);
   expect(await run(install)).toMatch(
@@ -139,6 +146,18 @@ test("the backup service makes a backup that verifies", async () => {
   const printed = await run(backup);
   expect(printed).toMatch(/1 key/);
   expect(readdirSync(on(0, "var/backups/hutch"))).toHaveLength(1);
+});
+
+test("a deleted key returns from that backup", async () => {
+  expect(await run(restore)).toMatch(/restored 1 key[^]*world$/);
+});
+
+testUnless(lacking("curl"))("a sidecar serves the application in plain HTTP", async () => {
+  const address = `127.0.0.1:${freePort()}`;
+  const waiting = "--silent --fail --retry 30 --retry-delay 1 --retry-all-errors";
+  const script = `${sidecar} --listen ${address} > /dev/null & trap "kill $!" EXIT
+    ${call.replace("localhost:7001", address)} ${waiting}`;
+  expect(await run(script)).toBe("world");
 });
 
 testUnless(lacking("systemd-analyze"))("systemd accepts the installed units", async () => {

@@ -1,4 +1,4 @@
-/** docs/from-redis.md: its settings and code in an application. docs/import.md: its commands on what other stores export. */
+/** docs/from-redis.md: its settings and code in an application. docs/reference/import.md: its commands on what other stores export. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   chmodSync,
@@ -6,7 +6,6 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
-  readFileSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -18,10 +17,12 @@ import { NodeProcess } from "../harness/node-process.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 import { hutchInShell } from "../harness/program.ts";
 
-const blocks = blocksOf(pageText("docs/from-redis.md"));
+const blocks = ["docs/from-redis.md", "docs/reference/adapters.md"].flatMap((page) =>
+  blocksOf(pageText(page)),
+);
 const textsIn = (wanted) =>
   blocks.filter(({ language }) => language === wanted).map(({ lines }) => lines.join("\n"));
-const imports = blocksOf(pageText("docs/import.md"))
+const imports = blocksOf(pageText("docs/reference/import.md"))
   .filter(({ language }) => language === "sh")
   .flatMap(({ lines }) => lines)
   .join("\n");
@@ -136,7 +137,7 @@ const headersOf = async (bucket, key) =>
   Object.fromEntries((await fetch(node.key(bucket, key))).headers);
 
 test("the driver of several nodes, as Nitro makes it of its configuration", async () => {
-  const [, config] = textsIn("ts");
+  const config = textsIn("ts").find((text) => text.includes("hutch/unstorage"));
   const code = `
     import { createStorage } from "unstorage";
     globalThis.defineNuxtConfig = (config) => config;
@@ -162,14 +163,10 @@ test("the cache of Next.js, as it is loaded from its configuration", async () =>
   expect(await printedBy(code, { "next.config.cjs": config })).toBe("é true\n");
 });
 
-test("the services for workerd are those of the sample, which test/samples runs", () => {
-  const [services] = textsIn("capnp");
-  const sample = readFileSync(join(ROOT, "examples/worker/config.capnp"), "utf8");
-  expect(sample).toContain(services.replaceAll("node_modules/hutch/", "../../"));
-});
-
 test("the code of a Worker", async () => {
-  expect(await printedBy(textsIn("ts").at(-1))).toBe('{\n  name: "Zoë",\n}\n');
+  expect(await printedBy(textsIn("ts").find((text) => text.includes("KvNamespace")))).toBe(
+    '{\n  name: "Zoë",\n}\n',
+  );
 });
 
 test("what other stores export", async () => {
@@ -315,9 +312,7 @@ else {
 }`;
 
 test("the script for Workers KV moves 250 keys with their expiry, and a garbled value is named", async () => {
-  const page = pageText("docs/import.md");
-  const script = blocksOf(page).find(({ language }) => language === "js")!;
-  writeFileSync(join(directory, "save-kv.mjs"), script.lines.join("\n"));
+  cpSync(join(ROOT, "examples/save-kv.mjs"), join(directory, "save-kv.mjs"));
   writeFileSync(join(directory, "wrangler.mjs"), WRANGLER);
   makeTool("npx", `"${process.execPath}" wrangler.mjs`);
   const save = `"${process.execPath}" save-kv.mjs --binding KV --remote > saved.json`;

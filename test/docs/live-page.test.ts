@@ -1,22 +1,20 @@
-/** Both scripts of docs/live-page.md in a real browser, on three nodes. */
+/** Both scripts of examples/live-page in a real browser, on three nodes. */
 import { expect } from "bun:test";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { HutchClient } from "../../src/client/index.ts";
 import { withCluster, withDirectory } from "../harness/node-process.ts";
-import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
+import { pageText, ROOT } from "../harness/pages.ts";
 import { testUnless } from "../harness/skips.ts";
 import { until } from "../harness/until.ts";
 import { noBrowser, startBrowser } from "../ui/browser.ts";
 
 const SCRIPTS = ["with-client.js", "with-event-source.js"];
 const WATCH = /\/v1\/watch\//;
-const text = pageText("docs/live-page.md");
-/** The paragraph above a block begins with the name of its file. */
 const files = new Map(
-  blocksOf(text).map(({ line, lines }) => [
-    text.split("\n")[line - 3].split("`")[1],
-    lines.join("\n"),
+  ["index.html", "room.js", ...SCRIPTS].map((name) => [
+    name,
+    pageText(`examples/live-page/${name}`),
   ]),
 );
 

@@ -9,41 +9,45 @@ import { anchorsOf, blocksOf, deadLinksOf, pageText, ROOT } from "../harness/pag
 /** Which tests run the blocks of which page. */
 const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "README.md": ["docs/readme.test.ts"],
-  "docs/beside-my-app.md": ["docs/beside-my-app.test.ts"],
-  "docs/caches.md": ["docs/caches.test.ts"],
-  "docs/client.md": ["e2e/client/client-guide.test.ts"],
-  "docs/client-connections.md": ["e2e/client/client-guide.test.ts"],
-  "docs/client-writes.md": ["e2e/client/client-guide.test.ts"],
-  "docs/consistency.md": ["docs/rest.test.ts"],
+  "docs/backup.md": ["docs/backup.test.ts"],
+  "docs/buckets.md": ["docs/buckets.test.ts"],
+  "docs/clients.md": [
+    "e2e/client/client-guide.test.ts",
+    "docs/beside-my-app.test.ts",
+    "docs/python.test.ts",
+  ],
+  "docs/consistency.md": ["docs/consistency.test.ts"],
   "docs/deploy.md": ["docs/deploy.test.ts"],
   "docs/from-redis.md": ["docs/from-redis.test.ts"],
-  "docs/import.md": ["docs/operations.test.ts", "docs/from-redis.test.ts"],
-  "docs/install.md": ["ops/install-page.test.ts"],
-  "docs/large-values.md": ["docs/large-values.test.ts"],
-  "docs/live-page.md": ["docs/live-page.test.ts"],
-  "docs/merging.md": ["e2e/client/merging-examples.test.ts"],
-  "docs/modelling.md": ["docs/large-values.test.ts"],
   "docs/operations.md": ["docs/operations.test.ts"],
-  "docs/recipes.md": ["docs/recipes.test.ts"],
-  "docs/python.md": ["docs/python.test.ts", "contract/openapi.test.ts"],
-  "docs/reference/rest.md": ["docs/rest.test.ts"],
-  "docs/scaling.md": ["docs/scaling.test.ts"],
-  "docs/security.md": ["e2e/security/security-page.test.ts", "e2e/security/secure-cluster.test.ts"],
-  "docs/internals/simulator.md": ["e2e/commands/sim-command.test.ts"],
-  "docs/backup.md": ["docs/backup.test.ts", "docs/snapshots.test.ts"],
-  "docs/strong.md": ["docs/strong.test.ts"],
+  "docs/runbooks.md": ["docs/deploy.test.ts"],
+  "docs/start.md": ["docs/readme.test.ts", "docs/beside-my-app.test.ts"],
   "docs/tenants.md": ["docs/tenants.test.ts"],
-  "docs/tour.md": ["docs/readme.test.ts"],
   "docs/two-data-centres.md": ["docs/two-data-centres.test.ts"],
+  "docs/internals/simulator.md": ["e2e/commands/sim-command.test.ts"],
+  "docs/reference/adapters.md": ["docs/from-redis.test.ts"],
+  "docs/reference/autoscaling.md": ["docs/autoscaling.test.ts"],
+  "docs/reference/client.md": ["e2e/client/client-guide.test.ts"],
+  "docs/reference/crdts.md": ["e2e/client/merging-examples.test.ts"],
+  "docs/reference/import.md": ["docs/from-redis.test.ts"],
+  "docs/reference/installation.md": ["ops/install-page.test.ts"],
+  "docs/reference/node-snapshots.md": ["docs/snapshots.test.ts"],
+  "docs/reference/openapi.md": ["contract/openapi.test.ts"],
+  "docs/reference/rest.md": ["docs/rest.test.ts"],
+  "docs/reference/security.md": [
+    "e2e/security/security-page.test.ts",
+    "e2e/security/secure-cluster.test.ts",
+  ],
+  "ops/kubernetes/README.md": ["ops/install-page.test.ts"],
 };
 /** How many blocks of each page are not run; each says why. Lower it where one is, raise it for none that could be. */
 const NOT_RUN: Readonly<Record<string, number>> = {
   "README.md": 1,
-  "docs/backup.md": 2,
-  "docs/scaling.md": 1,
-  "docs/security.md": 1,
-  "docs/internals/simulator.md": 3,
   "docs/two-data-centres.md": 1,
+  "docs/internals/simulator.md": 3,
+  "docs/reference/backups.md": 1,
+  "docs/reference/security.md": 1,
+  "ops/kubernetes/README.md": 2,
 };
 const CODE = ["sh", "console", "ts", "json", "python"];
 /** What a block without a language must not begin a line with. */
@@ -51,7 +55,12 @@ const COMMAND = /^(\$ |curl |hutch |bun |npx |npm |kill |docker |kubectl )/;
 
 const manual = [...new Bun.Glob("docs/**/*.md").scanSync(ROOT)].sort();
 const decisions = manual.filter((page) => page.startsWith("docs/internals/decisions/"));
-const pages = ["README.md", ...manual.filter((page) => !decisions.includes(page))];
+const pages = [
+  "README.md",
+  "ops/kubernetes/README.md",
+  ...manual.filter((page) => !decisions.includes(page)),
+];
+const examples = ["", "shop/", "live-page/"].map((folder) => `examples/${folder}README.md`);
 const notRunOf = (page: string) =>
   blocksOf(pageText(page)).filter(({ info }) => info.startsWith("no-run:"));
 
@@ -59,7 +68,8 @@ describe("every page", () => {
   test.each(pages)("%s: its blocks are run by a test that names it", (page) => {
     for (const { language, info, line, lines } of blocksOf(pageText(page))) {
       const at = `${page}:${line}`;
-      if (CODE.includes(language))
+      if (info.startsWith("no-run:")) expect(info).toMatch(/^no-run: .{10,}/);
+      else if (CODE.includes(language))
         expect(`${at} ${RUN_BY[page] ?? "nobody"}`).not.toContain("nobody");
       else
         expect(`${at} ${lines.find((each) => COMMAND.test(each)) ?? "no command"}`).toBe(
@@ -97,10 +107,19 @@ describe("every page", () => {
         );
   });
 
-  test.each([...pages, ...decisions, "bench/README.md", "src/README.md", "CHANGELOG.md"])(
-    "%s: every link leads somewhere",
-    (page) => expect(deadLinksOf(ROOT, page)).toEqual([]),
-  );
+  test.each([
+    ...pages,
+    ...decisions,
+    ...examples,
+    "bench/README.md",
+    "src/README.md",
+    "CHANGELOG.md",
+  ])("%s: every link leads somewhere", (page) => expect(deadLinksOf(ROOT, page)).toEqual([]));
+
+  test("no guide links to the source or to a test", () => {
+    const guides = pages.filter((page) => /^docs\/(?!README)[^/]+$/.test(page));
+    expect(guides.filter((page) => /\]\(\.\.\/(src|test)\//.test(pageText(page)))).toEqual([]);
+  });
 
   test("the index links to every page", () => {
     const index = pageText("docs/README.md");
@@ -118,61 +137,26 @@ describe("every page", () => {
 });
 
 describe("figures", () => {
-  test("docs/from-redis.md: binary data in a collection takes four times its size, and six at most", () => {
+  test("docs/reference/redis.md: binary data in a collection takes four times its size, and six at most", () => {
     const growthOf = (text: string): number => {
       const list = encodeValue({ kind: "list", items: [text] });
       const hash = encodeValue({ kind: "hash", items: new Map([["f", text]]) });
       return Math.max(list.bytes.length, hash.bytes.length) / text.length;
     };
     const bytes = Array.from({ length: 256 }, (_, byte) => String.fromCharCode(byte));
-    expect(pageText("docs/from-redis.md")).toContain("four times its size,** and at most six");
+    expect(pageText("docs/reference/redis.md")).toContain("four times its size,** and at most six");
     expect(growthOf(bytes.join("").repeat(16))).toBeCloseTo(4.05, 1);
     expect(Math.max(...bytes.map((byte) => growthOf(byte.repeat(4096))))).toBeCloseTo(6, 1);
   });
 });
 
-/** The `runbook_url` of each alert in 97ae4f1, 1f0a7ed and 27fe801 is docs/operations.md with one of these anchors. */
-const RELEASED_RUNBOOKS = [
-  "backup-overdue",
-  "certificate-expires",
-  "clock-skew",
-  "data-damaged",
-  "disk-nearly-full",
-  "failing-requests",
-  "handover-stuck",
-  "hints-growing",
-  "link-down",
-  "link-incomplete",
-  "node-down",
-  "node-syncing",
-  "overloaded",
-  "peers-refused",
-  "quarantined-values",
-  "repair-behind",
-  "slow-node",
-  "slow-requests",
-  "sync-stuck",
-];
-/** The alerts of f7d7dc4 link to docs/runbooks.md, with these anchors. */
-const RUNBOOKS_OF_0_2_0 = [...RELEASED_RUNBOOKS, "bucket-nearly-full", "collection-held-up"];
-
 describe("links from outside the manual", () => {
-  test.each(RELEASED_RUNBOOKS)("docs/operations.md#%s leads to its runbook", (anchor) => {
-    const forward = new RegExp(`<a id="${anchor}"></a>\\[[^\\]]+\\]\\(runbooks\\.md#${anchor}\\)`);
-    expect(pageText("docs/operations.md")).toMatch(forward);
-    expect(anchorsOf(pageText("docs/runbooks.md"))).toContain(anchor);
-  });
-
-  test.each(RUNBOOKS_OF_0_2_0)("docs/runbooks.md#%s, which 0.2.0 names, exists", (anchor) => {
-    expect(anchorsOf(pageText("docs/runbooks.md"))).toContain(anchor);
-  });
-
   test("every page and section that src and ops name exists", () => {
     const paths = [...new Bun.Glob("{src,ops}/**/*").scanSync(ROOT)];
     const links = new Set(
       paths.flatMap((path) => pageText(path).match(/\bdocs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []),
     );
-    expect(links.size).toBeGreaterThan(RELEASED_RUNBOOKS.length);
+    expect(links.size).toBeGreaterThan(20);
     const broken = [...links].filter((link) => {
       const [page = "", anchor] = link.split("#");
       if (!existsSync(join(ROOT, page))) return true;

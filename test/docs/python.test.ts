@@ -1,38 +1,112 @@
-/** docs/python.md, run by real Python: on a node, and through a sidecar before a cluster of three. */
+/** The Python of docs/clients.md and examples/python: on a node, and through a sidecar before a cluster of three. */
 import { expect } from "bun:test";
-import { withCluster, withNode } from "../harness/node-process.ts";
-import { blocksOf, pageText } from "../harness/pages.ts";
+import { join } from "node:path";
+import { hutch, withCluster, withNode } from "../harness/node-process.ts";
+import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 import { required } from "../harness/prerequisites.ts";
 import { startSidecar } from "../harness/sidecar-process.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 
-async function expectWhatThePageSays(url: string): Promise<void> {
-  const program = blocksOf(pageText("docs/python.md"))
-    .filter(({ language }) => language === "python")
-    .flatMap(({ lines }) => lines)
-    .join("\n")
-    .replace("http://127.0.0.1:7001", url);
-  const said = [...program.matchAll(/^print\(.*  # (.+)$/gm)].map(([, line]) => line);
-  const child = Bun.spawn([required("python3-requests"), "-c", program], {
+const RECIPES = pageText("examples/python/recipes.py");
+const GUIDE = blocksOf(pageText("docs/clients.md"))
+  .filter(({ language }) => language === "python")
+  .flatMap(({ lines }) => lines)
+  .join("\n");
+
+/** What the recipes do over time. Each watch ends at its first marker after `ready`, so the next one has to resume. */
+const OVER_TIME = `
+import requests, time
+from recipes import *
+
+def until(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+
+lock = Lock("t", "long", 3)
+assert lock.acquire()
+first = lock.etag
+until(lambda: lock.etag != first)
+assert lock.is_held() and not Lock("t", "long").acquire()
+
+session = log_in("t", "ann")
+key = f"t/sessions/{session}"
+call("PUT", "state", key, {"X-TTL": "60"}, json={"user": "ann", "generation": 0})
+expiry = lambda: call("GET", "state", key).headers["X-Expires-At"]
+before = expiry()
+assert user_of("t", session) == "ann" and expiry() > before
+assert user_of("t", "x" * 300) is None
+
+call("DELETE", "state", lock.key)
+other = Lock("t", "long")
+assert other.acquire() and other.fencing_token > lock.fencing_token
+set_flag("t", "a", 1)
+lines = requests.Response.iter_lines
+starts = []
+def until_ready(response, **options):
+    starts.append(response.request.url)
+    is_ready = False
+    for line in lines(response, **options):
+        yield line
+        if is_ready and line.startswith(b'{"id"'):
+            return
+        is_ready = is_ready or b'"ready"' in line
+requests.Response.iter_lines = until_ready
+flags = Flags("t")
+until(lambda: flags.values == {"a": 1} and flags.since != "0")
+set_flag("t", "b", 2)
+call("DELETE", "state", "t/flags/a")
+until(lambda: flags.values == {"b": 2} and len(starts) > 1)
+assert "since=0&" in starts[0] and "since=0&" not in starts[1]
+
+until(lambda: not lock.is_held())
+lock.release()
+assert not Lock("t", "long").acquire()
+print("done")  # done
+`;
+
+/** A comment behind a `print` says what it prints. */
+async function expectWhatItSays(program: string, url: string): Promise<void> {
+  const said = [...program.matchAll(/^ *print\(.*  # (.+)$/gm)].map(([, line]) => line);
+  const code = program.replace("http://127.0.0.1:7001", url);
+  const child = Bun.spawn([required("python3-requests"), "-B", "-c", code], {
+    cwd: join(ROOT, "examples/python"),
     stderr: "pipe",
-    env: { ...process.env, no_proxy: "127.0.0.1" },
+    env: { ...process.env, no_proxy: "127.0.0.1", HUTCH_URL: url },
   });
   const [out, error] = await Promise.all([child.stdout.text(), child.stderr.text()]);
   expect([await child.exited, error]).toEqual([0, ""]);
-  expect(said.length).toBeGreaterThan(3);
   expect(out.trim().split("\n")).toEqual(said);
+}
+
+/** A cache is away for some seconds after a failure, and the rate limit is off meanwhile. */
+const withoutLimit = (program: string) => program.replace(/.*print\(\[is_allowed.*\n/, "");
+const CARTS = pageText("examples/python/carts.py");
+
+async function createBuckets(url: string): Promise<void> {
+  for (const command of RECIPES.match(/(?<=^ +hutch )buckets set .*/gm)!)
+    expect((await hutch([...command.split(" "), "--url", url])).exitCode).toBe(0);
 }
 
 const testWithPython = testUnless(lacking("python3-requests"));
 
-testWithPython("docs/python.md prints what it says on one node", () =>
-  withNode(({ url }) => expectWhatThePageSays(url)),
+testWithPython("the programs print what they say on one node", () =>
+  withNode(async ({ url }) => {
+    await createBuckets(url);
+    const patient = RECIPES.replace("timeout=0.5", "timeout=15");
+    await Promise.all(
+      [GUIDE, CARTS, patient, OVER_TIME].map((each) => expectWhatItSays(each, url)),
+    );
+  }),
 );
 
-testWithPython("docs/python.md prints the same through a sidecar, although a node has died", () =>
+testWithPython("they print the same through a sidecar, although a node has died", () =>
   withCluster(3, async (cluster) => {
+    await createBuckets(cluster.url(0));
     await using sidecar = await startSidecar(cluster.urls);
     await cluster.kill(0);
-    await expectWhatThePageSays(sidecar.url);
+    const programs = [GUIDE, CARTS, withoutLimit(RECIPES)];
+    await Promise.all(programs.map((each) => expectWhatItSays(each, sidecar.url)));
   }),
 );

@@ -2,21 +2,10 @@
 import { expect } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { withDirectory } from "../harness/node-process.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 import { testUnless } from "../harness/skips.ts";
-import { Walk, WHY_NO_WALK } from "../support/walk.ts";
-
-async function walked(body) {
-  await withDirectory(async (directory) => {
-    const walk = new Walk(directory);
-    try {
-      await body(walk, directory);
-    } finally {
-      await walk.close();
-    }
-  });
-}
+import { blockWith, CLUSTER, guide, steps, STOP_ALL, withWalk } from "../support/guide.ts";
+import { WHY_NO_WALK } from "../support/walk.ts";
 
 testUnless(WHY_NO_WALK)("README.md, on the cluster that it starts", async () => {
   const blocks = blocksOf(pageText("README.md"));
@@ -24,7 +13,7 @@ testUnless(WHY_NO_WALK)("README.md, on the cluster that it starts", async () => 
   const cluster = start.lines
     .find((line) => line.startsWith("./hutch cluster"))
     .replace(/ +#.*/, "");
-  await walked(async (walk, directory) => {
+  await withWalk({}, async (walk, directory) => {
     const shown = [`$ ${cluster}`, "hutch: a cluster of 3 nodes is running", "..."];
     await walk.run([
       { language: "console", info: "stays", line: start.line, lines: shown },
@@ -43,22 +32,12 @@ testUnless(WHY_NO_WALK)("README.md, on the cluster that it starts", async () => 
   });
 });
 
-const NEXT_START = `
-\`\`\`console stays
-$ hutch cluster
-hutch: a cluster of 3 nodes is running
-...
-\`\`\`
-\`\`\`console
-$ hutch get cart/7
-tea, honey, sugar
-\`\`\`
-`;
-
-testUnless(WHY_NO_WALK)("docs/tour.md, every step in its order, and the next start", async () => {
-  await walked(async (walk) => {
-    await walk.run(blocksOf(pageText("docs/tour.md")));
+testUnless(WHY_NO_WALK)("docs/start.md, every step on its cluster, and the next start", () =>
+  withWalk({}, async (walk) => {
+    const blocks = guide("docs/start.md");
+    // `beside-my-app.test.ts` follows the page from its installation on.
+    await walk.run(blocks.slice(0, blocks.indexOf(blockWith(blocks, "npm install"))));
     expect(walk.count).toBeGreaterThan(20);
-    await walk.run(blocksOf(NEXT_START));
-  });
-});
+    await walk.run([...STOP_ALL, ...CLUSTER, ...steps("$ hutch get cart/7\ntea, honey, sugar")]);
+  }),
+);

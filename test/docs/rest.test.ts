@@ -14,19 +14,15 @@ describe("docs/reference/rest.md", () => {
     for (const call of Object.keys(EXAMPLES)) expect(page).toContain(call);
   });
 
-  testUnless(WHY_NO_WALK)(
-    "every example, in its order, and those of docs/consistency.md after them",
-    async () => {
-      await withDirectory(async (directory) => {
-        const walk = new Walk(directory);
-        try {
-          await walk.run(blocksOf(pageText("docs/reference/rest.md")));
-          await walk.run(blocksOf(pageText("docs/consistency.md")));
-          expect(walk.count).toBeGreaterThan(25);
-        } finally {
-          await walk.close();
-        }
-      });
-    },
-  );
+  testUnless(WHY_NO_WALK)("every example, in its order", async () => {
+    await withDirectory(async (directory) => {
+      const walk = new Walk(directory);
+      try {
+        await walk.run(blocksOf(pageText("docs/reference/rest.md")));
+        expect(walk.count).toBeGreaterThan(25);
+      } finally {
+        await walk.close();
+      }
+    });
+  });
 });

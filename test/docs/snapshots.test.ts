@@ -1,21 +1,13 @@
-/** "Node snapshots" in docs/backup.md: its commands in their order, on one cluster that is lost and restored. */
+/** docs/reference/node-snapshots.md: its commands in their order, on one cluster that is lost and restored. */
 import { expect } from "bun:test";
-import { withDirectory } from "../harness/node-process.ts";
-import { blocksOf, pageText } from "../harness/pages.ts";
 import { testUnless } from "../harness/skips.ts";
-import { Walk, WHY_NO_WALK } from "../support/walk.ts";
+import { CLUSTER, guide, STOP_ALL, withWalk } from "../support/guide.ts";
+import { WHY_NO_WALK } from "../support/walk.ts";
 
-testUnless(WHY_NO_WALK)(
-  "docs/backup.md: take node snapshots, restore one node, restore a whole cluster",
-  async () => {
-    await withDirectory(async (directory) => {
-      const walk = new Walk(directory, { HUTCH_PRESET: "local", HUTCH_PARTITIONS: "16" });
-      try {
-        await walk.run(blocksOf(pageText("docs/backup.md").split("\n## Node snapshots\n")[1]!));
-        expect(walk.count).toBeGreaterThan(10);
-      } finally {
-        await walk.close();
-      }
-    });
-  },
+testUnless(WHY_NO_WALK)("take node snapshots, restore one node, restore a whole cluster", () =>
+  withWalk({ HUTCH_PRESET: "local", HUTCH_PARTITIONS: "16" }, async (walk) => {
+    const page = guide("docs/reference/node-snapshots.md", { "rm -r .hutch/n1": STOP_ALL });
+    await walk.run([...CLUSTER, ...page, ...STOP_ALL]);
+    expect(walk.count).toBeGreaterThan(10);
+  }),
 );

@@ -1,20 +1,20 @@
-/** Keys with empty segments, and compression, through the real Traefik: with its defaults, and as in docs/behind-a-proxy.md. */
+/** Keys with empty segments, and compression, through the real Traefik: with its defaults, and as in ops/proxies. */
 import { expect } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HutchClient } from "../../src/client/hutch-client.ts";
 import { freePort } from "../harness/free-port.ts";
 import { hutch, withNode } from "../harness/node-process.ts";
-import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
+import { pageText, ROOT } from "../harness/pages.ts";
 import { required } from "../harness/prerequisites.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 import { until } from "../harness/until.ts";
 
 const NAME = "hutch.example";
 const KEYS = ["https://example.com/7", "https:/example.com/7", "/a", "a", "a/", "a//", "//"];
-const [STATIC, DYNAMIC] = blocksOf(pageText("docs/behind-a-proxy.md"))
-  .filter(({ language }) => language === "yaml")
-  .map(({ lines }) => `${lines.join("\n")}\n`);
+const [STATIC, DYNAMIC] = ["traefik.yml", "traefik-hutch.yml"].map((name) =>
+  pageText(`ops/proxies/${name}`),
+);
 
 /** Runs `body` with the port of a Traefik in front of one node, and with the URL of that node. */
 function withTraefik(
@@ -60,7 +60,7 @@ testUnless(lacking("traefik"))(
   () =>
     withTraefik(
       [
-        STATIC.replace(/ {4}http:\n.*sanitizePath.*\n/, ""),
+        STATIC.replace(/ {4}http:\n[^]*sanitizePath.*\n/, ""),
         DYNAMIC.replace(NAME, "127.0.0.1").replace(/ +tls: \{\}\n/, ""),
       ],
       (port) => fetch(`http://127.0.0.1:${port}/readyz`),

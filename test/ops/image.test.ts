@@ -83,7 +83,7 @@ test("the filtered context builds, and the result serves, is healthy and stops",
     const cwd = image + valueOf("WORKDIR");
     mkdirSync(cwd, { recursive: true });
     const variables = /^docker run .*/m
-      .exec(pageText("docs/install.md"))![0]
+      .exec(pageText("docs/reference/installation.md"))![0]
       .matchAll(/-e (\w+)=(\S+)/g);
     const port = freePort();
     const env = {

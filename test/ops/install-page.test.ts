@@ -1,5 +1,5 @@
 /**
- * The commands of docs/install.md, in their order. hutch is the real one; what would change the machine or needs an engine (sudo, docker, kubectl), and
+ * The commands of docs/reference/installation.md and ops/kubernetes/README.md, in their order. hutch is the real one; what would change the machine or needs an engine (sudo, docker, kubectl), and
  * what has an end-to-end test of its own (bun, npm, npx, the executable), only notes how it was called.
  */
 import { beforeAll, describe, expect, test } from "bun:test";
@@ -18,7 +18,8 @@ import { withDirectory } from "../harness/node-process.ts";
 import { pageText } from "../harness/pages.ts";
 
 const root = join(import.meta.dir, "..", "..");
-const page = readFileSync(join(root, "docs", "install.md"), "utf8");
+const KUBERNETES = pageText("ops/kubernetes/README.md");
+const page = pageText("docs/reference/installation.md") + KUBERNETES;
 const blocks = [...page.matchAll(/^```sh\n([^`]+)^```/gm)].map(([, block]) => block!.trim());
 const NOTED = ["sudo", "docker", "kubectl", "bun", "npm", "npx"];
 
@@ -52,16 +53,13 @@ beforeAll(() =>
   }),
 );
 
-describe("docs/install.md", () => {
+describe("docs/reference/installation.md", () => {
   test("names scripts that there are, and the versions of now", () => {
     const scripts = calls.flatMap((call) => /(?:^bun|bun@\S+) run (\S+)/.exec(call)?.[1] ?? []);
     expect(scripts).toEqual(["build:executable", "build:package"]);
     for (const script of scripts) expect(Object.keys(manifest.scripts)).toContain(script);
     expect(page).toContain(`npx -y ${manifest.packageManager} run build:executable`);
-    expect(calls.filter((call) => call.startsWith("npx hutch"))).toEqual([
-      "npx hutch",
-      "npx hutch",
-    ]);
+    expect(calls.filter((call) => call.startsWith("npx hutch"))).toEqual(["npx hutch"]);
     expect(page).toContain(`dist/hutch-${manifest.version}.tgz`);
   });
 
@@ -71,9 +69,8 @@ describe("docs/install.md", () => {
     ["12.0.0", ["allow-git=root"]],
   ])("adds to the .npmrc of npm %s the lines %j, as the other pages do", (version, added) =>
     withDirectory(async (cwd) => {
-      const [line] = /^.*>> \.npmrc$/m.exec(page)!;
-      for (const name of ["beside-my-app", "recipes"])
-        expect(pageText(`docs/${name}.md`)).toContain(`\n${line}\n`);
+      const [line] = /^.*>> \.npmrc$/m.exec(pageText("docs/start.md"))!;
+      expect(pageText("examples/shop/README.md")).toContain(`\n${line}\n`);
       const path = join(cwd, ".npmrc");
       writeFileSync(path, "fund=false");
       const script = `npm() { echo ${version}; }\n${line}`;
@@ -86,13 +83,10 @@ describe("docs/install.md", () => {
     const files = [...page.matchAll(/\bops\/[\w./-]+\w/g)].map(([file]) => file);
     expect(files.length).toBeGreaterThan(4);
     for (const file of files) expect(existsSync(join(root, file))).toBe(true);
-    for (const [, link] of page.matchAll(/\]\(([^)#]+)/g))
-      expect(`${link} ${existsSync(join(root, "docs", link!))}`).toBe(`${link} true`);
   });
 
   test("gives the namespace to every kubectl command of the manual that needs it", () => {
-    const pages = ["install", "scaling", "backup"].map((name) => pageText(`docs/${name}.md`));
-    const commands = pages.join("\n").match(/kubectl [^`\n]+/g)!;
+    const commands = KUBERNETES.match(/kubectl [^`\n]+/g)!;
     const isGlobal = /^kubectl (?:create namespace|apply -k|scale$)/;
     const lacking = commands.filter(
       (each) => !isGlobal.test(each) && !each.includes("--namespace hutch"),

@@ -78,7 +78,9 @@ test("the first pod loses its volume, and returns by the command that its error 
     await cluster.kill(0);
     rmSync(cluster.dataDir(0), { recursive: true });
     await expect(cluster.restart(0)).rejects.toThrow(/ended with 78.*hutch remove n1 --force/s);
-    const [, command] = /^hutch (remove .*) --token-file/m.exec(pageText("docs/install.md"))!;
+    const [, command] = /^hutch (remove .*) --token-file/m.exec(
+      pageText("ops/kubernetes/README.md"),
+    )!;
     const words = command.replace("hutch-1", "n1").split(" ");
     const { exitCode, stderr } = await hutch([...words, "--url", cluster.url(1)]);
     expect(`${exitCode} ${stderr}`).toStartWith("0 ");

@@ -1,5 +1,5 @@
 /**
- * Each claim of docs/from-redis.md about atomicity, with concurrent clients on three nodes, in each kind of bucket.
+ * Each claim of docs/reference/redis.md about atomicity, with concurrent clients on three nodes, in each kind of bucket.
  * The nodes split the writes of several keys; `cross-slot.test.ts` has their refusal.
  */
 import { describe, expect, spyOn, test } from "bun:test";

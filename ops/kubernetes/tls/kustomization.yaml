@@ -1,4 +1,4 @@
-# TLS for clients, with the secret hutch-tls. The kustomization in the folder above switches it on (docs/install.md).
+# TLS for clients, with the secret hutch-tls. The kustomization in the folder above switches it on (../README.md).
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 configMapGenerator:

@@ -1,4 +1,4 @@
-/** Programs that use `hutch/client` on Node, started with the variables of `app.env` as docs/beside-my-app.md says. */
+/** Programs that use `hutch/client` on Node, started with the variables of `app.env` as docs/deploy.md says. */
 import assert from "node:assert/strict";
 import { copyFileSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

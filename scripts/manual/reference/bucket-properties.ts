@@ -24,12 +24,12 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   n: [
     "--n",
     `1 to ${N_MAX}`,
-    "The replication factor. A cluster with fewer nodes keeps one replica on each node. A change moves data, as a layout change does, and is refused if that [cannot fit](../operations.md#a-change-must-fit). A strong bucket must be empty to change it.",
+    "The replication factor. A cluster with fewer nodes keeps one replica on each node. A change moves data, as a layout change does, and is refused if that [cannot fit](cluster.md#layout-changes). A strong bucket must be empty to change it.",
   ],
   conflicts: [
     "--conflicts",
     "`siblings`, `lww`",
-    "`siblings` keeps all [concurrent values](../consistency.md#conflicts-siblings-last-write-wins-and-blind-writes), and `lww` (last write wins) only the latest.",
+    "`siblings` keeps all [concurrent values](../consistency.md#concurrent-writes), and `lww` (last write wins) only the latest.",
   ],
   blindPut: [
     "--blind-put",
@@ -45,7 +45,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   strong: [
     "--strong",
     SWITCH,
-    "Makes each key [linearizable](../strong.md). [Changing it](kinds-of-bucket.md#change-the-kind) needs an empty bucket.",
+    "Makes each key [linearizable](../consistency.md#strong-buckets). [Changing it](kinds-of-bucket.md#change-the-kind) needs an empty bucket.",
   ],
   kindChosen: [
     "hutch buckets show --json",
@@ -55,7 +55,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   cache: [
     "--cache, --cache-policy",
     '`null`, or `{"bytesMax": …, "policy": …}`',
-    `Makes the bucket a [cache](../caches.md) with [eviction](#eviction-policies). \`bytesMax\` is its memory on each node, ${size(CACHE_BYTES_MIN)} to ${size(CACHE_BYTES_MAX)} (default ${size(CACHE_BYTES)}).`,
+    `Makes the bucket a [cache](../buckets.md#caches) with [eviction](#eviction-policies). \`bytesMax\` is its memory on each node, ${size(CACHE_BYTES_MIN)} to ${size(CACHE_BYTES_MAX)} (default ${size(CACHE_BYTES)}).`,
   ],
   ttl: [
     "--ttl",
@@ -70,7 +70,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   valueBytesMax: [
     "--value-bytes-max",
     `1 byte to ${size(VALUE_BYTES_MAX_MAX)}`,
-    `The largest value. Above ${size(WHOLE_VALUE_BYTES_MAX)} the bucket stores [large values](../large-values.md) in chunks. The node setting \`value-bytes-max\` caps it.`,
+    `The largest value. Above ${size(WHOLE_VALUE_BYTES_MAX)} the bucket stores [large values](../buckets.md#large-values) in chunks. The node setting \`value-bytes-max\` caps it.`,
   ],
   links: [
     "hutch link",
@@ -85,7 +85,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   expiryEvents: [
     "--expiry-events",
     SWITCH,
-    "Watches [report each key that expires](../consistency.md#expiry-events).",
+    "Watches [report each key that expires](guarantees.md#expiry-events).",
   ],
   readOnly: [
     "--read-only",

@@ -7,7 +7,7 @@ const MEANINGS: Readonly<Record<Level, string>> = {
   ONE: "The fastest level. A read may be stale.",
   QUORUM: "A majority of the replicas. It is not linearizable.",
   ALL: "The request fails while any replica is down.",
-  STRONG: "Linearizable. Only [strong buckets](../strong.md) have this level.",
+  STRONG: "Linearizable. Only [strong buckets](../consistency.md#strong-buckets) have this level.",
   EACH_QUORUM: "A quorum in this cluster and in every [linked cluster](../two-data-centres.md).",
 };
 

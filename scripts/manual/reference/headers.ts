@@ -7,7 +7,7 @@ import { type Row, code, table } from "./markdown.ts";
 /** Headers that no route declares, because every route reads them or because their names vary. */
 const UNDECLARED: readonly Row[] = [
   ["`X-Meta-NAME`", "", "User metadata, which is stored with the value and returned by reads."],
-  ["`Authorization`", "", "`Bearer TOKEN`, if the cluster has [tokens](../security.md#tokens)."],
+  ["`Authorization`", "", "`Bearer TOKEN`, if the cluster has [tokens](security.md#tokens)."],
   [
     "`Accept`",
     "",
@@ -29,13 +29,10 @@ const UNDECLARED: readonly Row[] = [
 /** The OpenAPI document describes these in full. The page shows the first sentences, and links to the rest. */
 const EXPLAINED: Readonly<Record<string, readonly [sentenceCount: number, link: string]>> = {
   "x-session": [1, "[sessions](../consistency.md#sessions)"],
-  "if-match": [2, "[conditional writes](../consistency.md#conditional-writes)"],
-  "x-max-staleness": [1, "[bounded staleness](../consistency.md#hot-keys-and-bounded-staleness)"],
-  "x-causal-context": [
-    3,
-    "[conflicts](../consistency.md#conflicts-siblings-last-write-wins-and-blind-writes)",
-  ],
-  "idempotency-key": [1, "[duplicate writes](../consistency.md#duplicate-writes)"],
+  "if-match": [2, "[conditional writes](guarantees.md#conditional-writes)"],
+  "x-max-staleness": [1, "[bounded staleness](../consistency.md#hot-keys)"],
+  "x-causal-context": [3, "[conflicts](../consistency.md#concurrent-writes)"],
+  "idempotency-key": [1, "[duplicate writes](../consistency.md#retries)"],
 };
 
 /** Headers that few applications send or read end their table. */

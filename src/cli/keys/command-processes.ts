@@ -1,6 +1,6 @@
 /**
  * A command with all processes that it starts, so that `hutch lease` can signal them and wait for them
- * (docs/strong.md).
+ * (docs/reference/guarantees.md#leases).
  *
  *   without a terminal   the command leads a session and a process group of its own
  *   on a terminal        it stays in this process group, because it would lose the terminal in another session; its

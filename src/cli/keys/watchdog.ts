@@ -1,6 +1,6 @@
 /**
  * A shell that kills the session of a command when this process dies, also by SIGKILL
- * (docs/strong.md). Its input ends when this process does.
+ * (docs/reference/guarantees.md#leases). Its input ends when this process does.
  *
  * Invariant: the watchdog runs before the command starts. If this process dies before it has named the session, the
  * watchdog finds the command in /proc, by a variable in its environment.

@@ -70,7 +70,7 @@ const hints = (cluster: TourCluster): TourRequest => ({
 });
 const PUT = { method: "PUT", status: 204 } as const;
 
-/** The sections of `docs/tour.md`, with the same keys and values. */
+/** The steps of `docs/start.md`, with the same keys and values. */
 const STEPS: readonly Step[] = [
   {
     title: "Start a cluster",

@@ -18,7 +18,7 @@ import type { TransportCall } from "./running-call.ts";
 const KNOWN_MS = 10_000;
 /** The buckets of one batch that the nodes are asked about. A batch with more is not repeated. */
 const ASKED_MAX = 16;
-/** A strong key that has moved to other nodes knows the idempotency keys of so many writes (docs/strong.md). */
+/** A strong key that has moved knows the idempotency keys of so many writes (docs/reference/guarantees.md). */
 const STRONG_WRITES_MAX = 8;
 /** A question waits in the queue of reads, because its write keeps a slot in that of writes. It may be hedged. */
 const QUESTION = { isWrite: false, isSmall: true, kind: "read" } as const;

@@ -4,7 +4,7 @@
  *
  * Invariant: every acknowledged member is there at the end, and none that was refused. A Redis collection is no
  * CRDT, so in a bucket that is ordinary by choice it may lose a member to a rival coordinator
- * (docs/from-redis.md#what-is-atomic). In a bucket of no chosen kind it may not.
+ * (docs/reference/redis.md#what-is-atomic). In a bucket of no chosen kind it may not.
  */
 import type { Outcome } from "../../checkers/history.ts";
 import type { PlannedFeature } from "../plan.ts";

@@ -99,7 +99,7 @@ export class Stage {
 
   /**
    * May the attempts of one write in that period miss each other, although each has reached a majority? A silent node
-   * alone is no reason (docs/merging.md#retries-and-double-counting). Nor is a crash, unless the retries call
+   * alone is no reason (docs/reference/guarantees.md#retries). Nor is a crash, unless the retries call
    * themselves first attempts.
    */
   mayMissClaim(fromMs: number, untilMs: number, areRetriesMarked = false): boolean {

@@ -132,7 +132,7 @@ const COMPONENT_PAGES = {
   "dynamic-plain": page({}),
   "dynamic-bounded": page({ options: "maxStalenessMs: 60000" }),
 };
-/** A wrapper hides the render from the client. This one follows the advice of docs/client-connections.md. */
+/** A wrapper hides the render from the client. This one follows the advice of docs/reference/client.md. */
 const WRAPPED_PAGES = {
   "dynamic-wrapped": page({
     head: 'export const fetchCache = "default-cache";',

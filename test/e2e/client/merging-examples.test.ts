@@ -1,5 +1,5 @@
 /**
- * The examples that merge, of docs/merging.md, docs/client-writes.md and examples/, each run by three writers at once that have one node each: nothing that was
+ * The examples that merge, of docs/reference/crdts.md, docs/clients.md and examples/, each run by three writers at once that have one node each: nothing that was
  * acknowledged is lost. One node alone would show nothing, for there one writer comes after the other.
  */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
@@ -32,14 +32,14 @@ function blocksIn(page: string, language: string): string[] {
 }
 
 /** The first block of the page makes the client of all others. */
-const [client, ...merging] = blocksIn("docs/merging.md", "ts");
+const [client, ...merging] = blocksIn("docs/reference/crdts.md", "ts");
 const withClient = (code: string): string => `${client}\n${code}`;
 const examples = merging.map(withClient);
 
 /** The example that has `words`, up to where it begins to do something at once. */
 function exampleWith(words: string): string {
-  const found = [...examples, ...blocksIn("docs/client-writes.md", "ts").map(withClient)].filter(
-    (code) => code.includes(words),
+  const found = [...examples, ...blocksIn("docs/clients.md", "ts").map(withClient)].filter((code) =>
+    code.includes(words),
   );
   expect(found).toHaveLength(1);
   return found[0]!.split(/^(?:await |console\.log|const \w+ = (?:await |Object))/m)[0]!;
@@ -137,7 +137,7 @@ describe("by three writers with one node each", () => {
   });
 
   test("the command of the page counts, too", async () => {
-    const [command, ...others] = blocksIn("docs/merging.md", "sh");
+    const [command, ...others] = blocksIn("docs/reference/crdts.md", "sh");
     const [, key, change] = /^hutch patch (\S+) '(.+)'$/.exec(command!)!;
     expect(others).toEqual([]);
     const environment = { HUTCH_URL: cluster.url(0) };

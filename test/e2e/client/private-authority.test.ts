@@ -1,4 +1,4 @@
-/** An application on Node and on Bun reaches a node of `hutch init`, started as `beside-my-app.md` says. */
+/** An application on Node and on Bun reaches a node of `hutch init`, started as docs/deploy.md says. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -97,7 +97,7 @@ for (const strong of [false, true])
       const listed = await run(["list", name, "--values", "--json"]);
       await bucket.touch("session", { ttl: "2h" });
       const { expiresAt } = await bucket.getEntry("session");
-      const [, filter] = /^\$ jq -c '(.*)' listed\.json/m.exec(pageText("docs/modelling.md"));
+      const [, filter] = /^\$ jq -c '(.*)' listed\.json/m.exec(pageText("docs/buckets.md"));
       const changed = Bun.spawnSync([required("jq"), "-c", filter], {
         stdin: Buffer.from(listed.stdout),
       });

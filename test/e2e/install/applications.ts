@@ -119,7 +119,7 @@ export async function clientWorksIn(
 
 /** `hutch/workers`, `hutch/next` and `hutch/unstorage`, with the client's own classes. */
 export async function adaptersWorkIn(machine: OtherMachine, runtime: string): Promise<void> {
-  // Configurations of workerd embed these files (docs/from-redis.md).
+  // Configurations of workerd embed these files (docs/reference/adapters.md).
   const folder = join(machine.home, "node_modules/hutch");
   const built = existsSync(join(folder, "src")) ? "scripts/built-client" : "scripts/plain";
   for (const name of ["client.js", "workers.js"])

@@ -23,7 +23,7 @@ afterAll(() => {
 const cannot = async (machine, ...command) => whyMissing(await machine.run(command));
 
 const url = `git+file://${repository}`;
-const [allowGit] = /^.*>> \.npmrc$/m.exec(pageText("docs/install.md"))!;
+const [allowGit] = /^.*>> \.npmrc$/m.exec(pageText("docs/start.md"))!;
 expect(await withNode.run(["sh", "-c", allowGit])).toMatchObject({ exitCode: 0, stderr: "" });
 const noNpm = await cannot(withNode, "npm", "install", "--prefer-offline", url);
 const noBun = await cannot(withBun, "bun", "add", "--prefer-offline", url);

@@ -12,7 +12,7 @@ import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { PeerRelay } from "../../harness/drills/peer-relay.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { type ClusterProcess, withCluster } from "../../harness/node-process.ts";
-import { blocksOf, pageText } from "../../harness/pages.ts";
+import { pageText } from "../../harness/pages.ts";
 import { required } from "../../harness/prerequisites.ts";
 import { lacking, lackingLoopbackAddresses, testUnless } from "../../harness/skips.ts";
 import { until } from "../../harness/until.ts";
@@ -33,8 +33,7 @@ function isOpen(host: string, port = PORT): Promise<boolean> {
 
 function startProxy(cluster: ClusterProcess) {
   const [file, log] = ["haproxy.cfg", "haproxy.log"].map((name) => join(cluster.directory, name));
-  const [{ lines }] = blocksOf(pageText("docs/behind-a-proxy.md").split("## The Redis port")[1]);
-  const text = `${lines.join("\n")}\n`
+  const text = pageText("ops/proxies/haproxy-redis.cfg")
     .replace("bind :6379", `bind 127.0.0.1:${PROXY_PORT}`)
     .replaceAll(/10\.0\.0\.(\d):6379/g, (_, number) => `${HOSTS[number - 1]}:${PORT}`)
     .replaceAll("port 7001", `port ${new URL(cluster.url(0)).port}`);

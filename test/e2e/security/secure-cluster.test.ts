@@ -209,8 +209,8 @@ test("a key file that others may read is refused at start, with what to do", asy
   expect(stderr).not.toContain(secret("cluster.keys").split("\n")[1]!);
 });
 
-test("the commands of docs/security.md change a key", async () => {
-  const page = readFileSync(join(import.meta.dir, "../../../docs/security.md"), "utf8");
+test("the commands of docs/reference/security.md change a key", async () => {
+  const page = readFileSync(join(import.meta.dir, "../../../docs/reference/security.md"), "utf8");
   const blocks = [...page.matchAll(/^```console\n([^`]+)^```/gm)];
   const lines = blocks.flatMap(([, block]) => block!.trim().split("\n"));
   expect(lines.map((line) => line.split(" ")[2])).toEqual([

@@ -1,4 +1,4 @@
-/** The commands of docs/security.md work as they stand there, one after the other, in an empty folder. */
+/** The commands of docs/reference/security.md work as they stand there, one after the other, in an empty folder. */
 import { expect } from "bun:test";
 import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { hutchInShell } from "../../harness/program.ts";
 import { lacking, testUnless } from "../../harness/skips.ts";
 
 const root = join(import.meta.dir, "../../..");
-const page = readFileSync(join(root, "docs/security.md"), "utf8");
+const page = readFileSync(join(root, "docs/reference/security.md"), "utf8");
 const blocks = [...page.matchAll(/^```sh\n([^`]+)^```/gm)].map(([, block]) => block!.trim());
 
 testUnless(lacking("openssl"))(

@@ -2,9 +2,9 @@
 import { blocksOf, pageText } from "../pages.ts";
 
 /** Returns the first block of commands below the heading. */
-export function deployCommands(heading: string): string {
-  const sections = pageText("docs/deploy.md").split(/^#+ /m);
+export function deployCommands(heading: string, page = "docs/deploy.md"): string {
+  const sections = pageText(page).split(/^#+ /m);
   const [block] = blocksOf(sections.find((text) => text.startsWith(`${heading}\n`)) ?? "");
-  if (block === undefined) throw new Error(`docs/deploy.md has no commands below "${heading}"`);
+  if (block === undefined) throw new Error(`${page} has no commands below "${heading}"`);
   return block.lines.join("\n");
 }

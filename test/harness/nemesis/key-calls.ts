@@ -6,7 +6,7 @@
  *              one, and no result exceeds the additions that were sent
  *   list       in the end it has each acknowledged item at the position of its reply, and no item twice or unsent
  *
- * An ordinary bucket may lose a command that overlaps a takeover of its key (docs/limitations.md). Such losses are
+ * An ordinary bucket may lose a command that overlaps a takeover of its key (docs/reference/guarantees.md). Such losses are
  * counted. A strong bucket is judged without any takeover.
  */
 import type { Outcome, Violation } from "../../../src/checkers/history.ts";

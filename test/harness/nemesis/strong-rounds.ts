@@ -10,7 +10,7 @@ import { withSend } from "./real-world.ts";
 
 const ROUND_MS = 60_000;
 const KEYS_PATH = "/v1/kv/";
-/** The retry of a `PATCH` may get the current value if its own was longer than this (docs/strong.md). */
+/** The retry of a `PATCH` may get the current value if its own was longer than this (docs/reference/guarantees.md). */
 const REMEMBERED_BYTES_MAX = 64;
 
 export class StrongRounds {

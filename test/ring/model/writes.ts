@@ -13,7 +13,7 @@ export interface Write {
   readonly bucket: BucketName;
   readonly holders: Set<string>;
   /**
-   * With n = 1, a lost disk may cost the key (docs/limitations.md). It is then `forfeited`, unless a holder hears of
+   * With n = 1, a lost disk may cost the key (docs/reference/guarantees.md). It is then `forfeited`, unless a holder hears of
    * the removal before it has confirmed a layout without itself: that one has `kept` it, and must not drop it.
    */
   fate: "safe" | "forfeited" | "kept";

@@ -9,7 +9,7 @@ import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { simulatedPlatform } from "../../support/client-platform.ts";
 import { withOrdinary } from "../../support/sim-requests.ts";
 
-export const PAGE = `${import.meta.dir}/../../../docs/two-data-centres.md`;
+export const PAGE = `${import.meta.dir}/../../../docs/reference/cluster.md`;
 const ROUND_TRIP_MS = 150;
 const SYNC_MS = ROUND_TRIP_MS / 10;
 

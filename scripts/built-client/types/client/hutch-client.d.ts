@@ -22,7 +22,7 @@ export interface HutchClientOptions {
 	readonly timeoutMs?: number | undefined;
 	/** Attempts after the first one; 0: every call is sent once. Default: 3, and waits for a busy or restarting node. */
 	readonly retries?: number | undefined;
-	/** The reads, and the writes, in flight to one node; more calls wait. Default: 128; see docs/client.md. */
+	/** The reads, and the writes, in flight to one node; more wait. Default: 128; see docs/reference/client.md. */
 	readonly concurrency?: number | undefined;
 	/**
 	* Whether simultaneous calls travel in one request, if the node takes that. By default they do, except with the

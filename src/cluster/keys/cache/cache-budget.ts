@@ -1,5 +1,5 @@
 /**
- * Decides how much memory the caches of a node may commit (docs/caches.md).
+ * Decides how much memory the caches of a node may commit (docs/reference/sizing.md#memory-for-caches).
  *
  *   within their share of `memory-limit`   a cache grows up to its size
  *   within its even part of that share     it does so too, and empties a larger one if a shortage would follow

@@ -1,4 +1,4 @@
-/** `hutch_retry_lookups_incomplete_total` counts the retries that may have been applied twice (docs/merging.md). */
+/** `hutch_retry_lookups_incomplete_total` counts the retries that may have been applied twice (docs/reference/guarantees.md). */
 import { expect, test } from "bun:test";
 import type { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { formed, get, type Headers } from "../../../support/sim-requests.ts";
