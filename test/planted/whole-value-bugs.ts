@@ -45,6 +45,12 @@ export const WHOLE_VALUE_BUGS: readonly PlantedBug[] = [
     ["cluster/local/replica/change-decision", "setting.hasOlderReaders === true", "false"],
   ),
   bugOfTest(
+    "replacement-reaches-older-cluster",
+    "A link sends a replacement to a cluster that would merge it field by field.",
+    [TESTS, "withholds the newer form"],
+    ["cluster/links/far-cluster", "if (!this.isOlder) return true;", "return true;"],
+  ),
+  bugOfTest(
     "replace-leaves-no-memo",
     "A concurrent increment brings back the amount that a replacement has removed.",
     [TESTS, "a concurrent increment is added to the new amount"],

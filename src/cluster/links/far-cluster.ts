@@ -12,6 +12,8 @@
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { attempt, messageOf } from "../../base/errors.ts";
 import { EMPTY_BYTES, equalBytes, hex, utf8Text } from "../../base/bytes.ts";
+import { decodeAbridged } from "../../causality/abridged-record.ts";
+import { winnerOf } from "../../causality/initial-parts.ts";
 import type { Outbound } from "../../ports/outbound.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import { Routine } from "../peers/pacing/routine.ts";
@@ -35,7 +37,7 @@ import {
 } from "./link-messages.ts";
 
 type NodeParts = NodeWith<
-  "identity" | "config" | "clock" | "logger" | "buckets" | "clusterVersion" | "nowMs"
+  "identity" | "config" | "clock" | "logger" | "warnings" | "buckets" | "clusterVersion" | "nowMs"
 >;
 
 const GREET_EVERY_MS = 2000;
@@ -209,8 +211,27 @@ export class FarCluster {
     readAtMs: number,
     timeoutMs: number,
   ): Promise<readonly LinkOutcome[]> {
-    const answer = await this.#ask({ kind: "store", states }, timeoutMs, readAtMs);
-    return linkOutcomes(states.length).decode(answer);
+    const isSent = states.map(({ record }) => this.mayGet(record));
+    const sent = states.filter((_, at) => isSent[at]);
+    const answer = await this.#ask({ kind: "store", states: sent }, timeoutMs, readAtMs);
+    const outcomes = linkOutcomes(sent.length).decode(answer).values();
+    return isSent.map((wasSent) => (wasSent ? outcomes.next().value! : "later"));
+  }
+
+  /**
+   * False for a record that an older cluster would merge wrongly, which waits for its upgrade. A bucket has such
+   * records if it was linked to that cluster while that did not respond.
+   */
+  mayGet(record: Uint8Array): boolean {
+    if (!this.isOlder) return true;
+    // The other cluster refuses a damaged record itself.
+    if (winnerOf(attempt(DecodeError, () => decodeAbridged(record)) ?? []) === undefined)
+      return true;
+    this.#node.warnings.warn("linked_state_awaits_upgrade", {
+      bucket: this.bucket,
+      cluster: this.name,
+    });
+    return false;
   }
 
   async read(key: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> {

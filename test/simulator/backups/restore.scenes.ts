@@ -135,7 +135,9 @@ class RestoreRun {
 
   #write(path: string): void {
     const id = ++this.#count;
-    const change = this.#prng.pick([{ increment: { n: id } }, { add: { tags: [`t${id}`] } }]);
+    const update = this.#prng.pick([{ increment: { n: id } }, { add: { tags: [`t${id}`] } }]);
+    const change =
+      id % 3 === 0 ? { replace: { n: id, tags: ["z", "a"], path: [id, 1, id] } } : update;
     const body = `${id};`.repeat(path.startsWith("large/") ? 550_000 : 1);
     const init = path.startsWith("crdt/")
       ? { method: "PATCH", ...jsonOf(change) }

@@ -152,7 +152,9 @@ class RollbackRun {
     for (const path of paths) {
       const [url, id] = [`/v1/kv/${path}`, ++this.#count];
       const { status, headers } = this.#ask(url);
-      const change = this.#prng.pick([{ increment: { n: id } }, { add: { tags: [id] } }]);
+      const update = this.#prng.pick([{ increment: { n: id } }, { add: { tags: [id] } }]);
+      const change =
+        id % 3 === 0 ? { replace: { n: id, tags: ["z", "a"], path: [id, 1, id] } } : update;
       if (status !== 404 && this.#prng.below(3) === 0)
         this.#ask(url, "DELETE", null, { "X-Causal-Context": headers.get("X-Causal-Context")! });
       else if (path.startsWith("crdt/")) this.#ask(url, "PATCH", JSON.stringify(change));

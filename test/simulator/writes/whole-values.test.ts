@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { clientBeside } from "../../support/client-beside.ts";
+import { LinkedClusters } from "../../support/linked-clusters.ts";
 import { codeOf, expectWhole, get, post, put, remove } from "../../support/sim-requests.ts";
 import { RIVAL_REPLACEMENTS } from "./whole-values.scenes.ts";
 
@@ -319,6 +320,44 @@ describe("at two coordinators", () => {
   });
 });
 
+test("of the replacements in two linked clusters, one wins as a whole", () => {
+  const linked = new LinkedClusters("whole").link();
+  const [eu, us] = linked.sides as [SimCluster, SimCluster];
+  const patch = (side: SimCluster, change: object) =>
+    side.request(0, "/v1/kv/shop/k", { method: "PATCH", body: JSON.stringify(change) });
+  const heal = linked.cut();
+  patch(eu, { replace: { roles: ["user", "admin"], note: "first" } });
+  patch(eu, { add: { roles: ["guest"] } });
+  linked.world.run(1000);
+  patch(us, { replace: { roles: ["user"], at: [52, 13] } });
+  heal();
+  const texts = () => linked.sides.map((side) => linked.get(side, "k").text);
+  eu.waitFor("both clusters agree", () => new Set(texts()).size === 1, 60_000);
+  expect(texts()[0]).toBe('{"at":[52,13],"roles":["guest","user"]}');
+});
+
+test("a link to an older cluster that did not respond at first withholds the newer form", () => {
+  const linked = new LinkedClusters("older link", ["eu", "us"], {}, 3, (name) =>
+    name.startsWith("us") ? { announcedVersion: VERSIONS.min } : {},
+  );
+  const [eu, us] = linked.sides as [SimCluster, SimCluster];
+  const replace = (key: string) =>
+    eu.request(0, `/v1/kv/shop/${key}`, { method: "PATCH", body: '{"replace":[2,1]}' }).text;
+  expect(replace("before")).toBe("[2,1]");
+  linked.put(eu, "plain", "1");
+  const heal = linked.cut();
+  expect(linked.patch(eu, { links: [linked.linkTo(us)], merge: true }).status).toBe(200);
+  expect(linked.patch(us, { links: [linked.linkTo(eu)] }).status).toBe(200);
+  heal();
+  linked.waitFor(us, ["up"]);
+  expect(replace("after")).toBe("[1,2]");
+  linked.world.run(15_000);
+  const read = (key: string, headers = {}) => linked.get(us, key, headers);
+  expect([read("plain").text, read("after").text]).toEqual(["1", "[1,2]"]);
+  expect(read("before", { "X-Consistency": "EACH_QUORUM" }).text).toContain("finish the upgrade");
+  expect(read("before").status).toBe(404);
+});
+
 test("until an upgrade has finished, no record gets a form that 0.13.0 cannot read", () => {
   const ports = ({ name }) => ({
     parameters: name === "n3" ? { announcedVersion: VERSIONS.min } : {},
@@ -333,6 +372,12 @@ test("until an upgrade has finished, no record gets a form that 0.13.0 cannot re
     const { errors } = JSON.parse(post(cluster, 0, `/v1/import/b${query}`, line).text);
     expect(errors).toMatchObject([{ code: "not-implemented" }]);
   }
+  const restore = `/v1/restore/b?from=1&until=${Math.floor(cluster.machines[0].clock.wallMs())}`;
+  const headers = { "Content-Type": "application/octet-stream" };
+  const body = `${JSON.stringify(line)}\n`;
+  expect(cluster.request(0, restore, { method: "POST", headers, body }).text).toContain(
+    "until the upgrade has finished",
+  );
   expect([exportOf(cluster).record.v, line.record.v]).toEqual([1, 2]);
 });
 
