@@ -27,6 +27,13 @@ export const LATE_WRITE_BUGS: readonly PlantedBug[] = [
     "this.isWaiting = this.hasOldInput = true;",
     "this.isWaiting = true;",
   ),
+  foundIn("a large value whose client has left is not written")(
+    "late-upload-runs",
+    "An upload that outlasts the time after a stall is written although its client has left.",
+    "cluster/interface/clients/key-requests",
+    "this.#parts.late.expectCallerSince(request.caller, startMs);",
+    "void startMs;",
+  ),
   foundIn("a client may send and close again a second after a stall")(
     "stall-never-ends",
     "After one stall, a node never again runs the write of a client that sends and closes.",

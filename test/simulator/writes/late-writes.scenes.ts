@@ -3,6 +3,7 @@ import { deepStrictEqual as same, ok } from "node:assert";
 import { WAKING_MS } from "../../../src/cluster/interface/clients/late-writes.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
 import { AFTER_STALL_MS_MAX } from "../../../src/cluster/membership/pause-guard.ts";
+import { SHORT_BYTES_MAX } from "../../../src/http/keys/large-body.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 import { SimRedis } from "../../support/sim-redis.ts";
@@ -90,6 +91,24 @@ function overResp(properties: object): void {
   same(others.at(-1), "new");
 }
 
+/** The value is stored so slowly that its key is written long after the stall. */
+function largeValue(): void {
+  const site = new Site({ ...KINDS.siblings, valueBytesMax: 2 ** 25 });
+  const { cluster, stalling } = site;
+  const uploadMs = STALL_MS + 2 * AFTER_STALL_MS_MAX;
+  const body = new ReadableStream({
+    start(pieces) {
+      pieces.enqueue(new Uint8Array(SHORT_BYTES_MAX + 1));
+      cluster.after(uploadMs, () => pieces.close());
+    },
+  });
+  site.stall();
+  const { ended } = cluster.sendAndLeave(stalling, KEY, { method: "PUT", body }, PATIENCE_MS);
+  site.writeAgain();
+  cluster.world.runUntil(ended);
+  same(site.valueAtRest().slice(0, 3), "new");
+}
+
 function patientClientIsServed(): void {
   const site = new Site(KINDS.siblings);
   const { cluster, stalling } = site;
@@ -129,6 +148,7 @@ export const LATE_WRITES: readonly (readonly [string, () => void])[] = [
     [`a request whose client has left is not run, ${kind}`, () => overHttp(properties)] as const,
     [`a command whose client has left is not run, ${kind}`, () => overResp(properties)] as const,
   ]),
+  ["a large value whose client has left is not written", largeValue],
   ["a client that waits for the end of a stall is served", patientClientIsServed],
   ["a client may send and close again a second after a stall", sendAndCloseWorksAgain],
   ["every write is refused just after a pause of ten minutes", afterLongPause],
