@@ -167,6 +167,11 @@ export class SimNode implements SimMachine {
     );
   }
 
+  /** The time until the process runs its next event, if it is paused or busy; otherwise 0. */
+  get pauseLeftMs(): number {
+    return Math.max(0, this.life.owner.pausedUntilUs - this.world.scheduler.nowUs()) / 1000;
+  }
+
   /**
    * The machine is put to sleep, and wakes `forMs` later: as a pause, but its monotonic clock has stood still as well.
    */

@@ -162,7 +162,7 @@ function drawKnobs(prng: Prng, outline: Outline, changes: readonly Change[]): Fl
     repairIntervalMs: prng.pick(["1s", "1s", "4s", "15s"]),
     ...(outline.collectsTombstones && {
       ...COLLECTING_KNOBS,
-      gcDelayMs: (["strong", "crdts", "change kind"] as const).some(has)
+      gcDelayMs: (["strong", "crdts", "late", "change kind"] as const).some(has)
         ? STRONG_GC_DELAY
         : `${GC_DELAY_MS / 1000}s`,
       hintWindowMs: prng.pick(["3s", "3s", "0"]),

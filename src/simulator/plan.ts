@@ -126,6 +126,7 @@ export const FEATURE_WORDS = {
   caches: "a cache, and reads with a staleness bound",
   backups: "full backups, recovery points, restores and rollbacks",
   links: "a bucket that is linked with a second cluster",
+  late: "writes that their clients abandon, or that a worker follows before their response",
 } as const;
 export type FeatureName = keyof typeof FEATURE_WORDS;
 export const FEATURE_NAMES = Object.keys(FEATURE_WORDS) as FeatureName[];

@@ -19,6 +19,7 @@ const NAMES = {
   caches: ["cached-after-expiry", "load-outlives-a-write"],
   backups: ["point-hides-touches", "point-after-collection"],
   links: ["link-checks-nothing", "links-not-asked"],
+  late: ["late-write-runs", "second-offer-unchecked"],
 } satisfies Record<FeatureName, readonly [string, string]>;
 
 export const FEATURE_BUGS: readonly PlantedBug[] = Object.entries(NAMES).flatMap(

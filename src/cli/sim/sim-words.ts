@@ -23,6 +23,7 @@ export const INVARIANTS: Readonly<Record<string, string>> = {
   counts: "a counter with concurrent writers has all acknowledged increments, and none twice",
   "sole writer": "a key with one writer has no siblings while at most one replica fails",
   "written once": "a strict quorum read has every acknowledged write, and no deleted key",
+  undone: "no acknowledged put is undone by an earlier write that arrives late or twice",
   "merged values": "a CRDT or a Redis collection has each acknowledged change, and none twice",
   linearizable: "the calls on a strong key have one order that explains all their results",
   "whole value": "a reader gets one whole large value, and unused chunks are deleted",

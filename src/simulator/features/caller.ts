@@ -109,7 +109,7 @@ export class Caller implements ClientWorld {
 }
 
 /** `undefined` for a response that no correct request gets. */
-function outcomeOf(heard: Heard): Outcome | undefined {
+export function outcomeOf(heard: Heard): Outcome | undefined {
   if (typeof heard === "string") return heard === "refused" ? "fail" : "info";
   const { status, text } = heard;
   if (status < 400 || status === 404) return "ok";

@@ -9,6 +9,7 @@ import { Crdts } from "./crdts.ts";
 import { Deletions } from "./deletions.ts";
 import { Expiry } from "./expiry.ts";
 import { LargeValues } from "./large-values.ts";
+import { LateWriters } from "./late-writers.ts";
 import { LinkedCluster } from "./linked-cluster.ts";
 import { onceKeys } from "./once-keys.ts";
 import { OrdinaryKeys } from "./ordinary-keys.ts";
@@ -31,6 +32,7 @@ const WORKLOADS: Readonly<Record<FeatureName, Workloads>> = {
   caches: (stage, part) => [new CacheKeys(stage, part), boundedReads(stage, part)],
   backups: (stage, part) => [new Backups(stage, part)],
   links: (stage, part) => [new LinkedCluster(stage, part)],
+  late: (stage, part) => [new LateWriters(stage, part)],
 };
 
 /** The plan's clients, scans and counters have their steps in the plan itself, as in every release. */
