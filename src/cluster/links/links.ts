@@ -29,7 +29,6 @@ import type { LinkedClusters } from "../keys/replicated/linked-clusters.ts";
 import type { CoordinatedWrite, PendingWrite } from "../keys/request/pending-write.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import type { Mechanism } from "../local/node/mechanism.ts";
-import { VERSIONS } from "../peers/peer-protocol.ts";
 import type { Topics } from "../peers/topics.ts";
 import type { DeadRecord } from "../repair/tombstones/collection-scan.ts";
 import type { OtherClusters } from "../repair/tombstones/collection-round.ts";
@@ -88,10 +87,6 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
         ? "this node has no running link for the bucket"
         : `${clusters.join(", ")} cannot be reached now`;
     throw new HutchError("unavailable", `Cannot ask each cluster: ${why}`, { data: { clusters } });
-  }
-
-  readWriteIds({ name }: Bucket): boolean {
-    return this.#table.of(name).every(({ far }) => far.version >= VERSIONS.min);
   }
 
   tell(

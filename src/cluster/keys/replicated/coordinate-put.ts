@@ -270,7 +270,7 @@ class LocalWrite implements Decision, Waiter<void> {
     const { time, data } = this.#node;
     const { place, request } = this.#write;
     this.#nowMs = time.trusted.nowMsForWrite();
-    plan.attempt = attemptOf(this.#here.linked, this.#write, this.#set);
+    plan.attempt = attemptOf(this.#write, this.#set);
     if (this.#write.doubted.length > 0) plan.secondOffer = this.#secondOffer();
     if (request.condition.kind === "command") plan.readAgeMs = ageOfRead(this.#node, this.#write);
     // This replica may have missed a delete with a timestamp from its future, which would hide the value from Redis.

@@ -5,8 +5,6 @@ import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts
 export interface LinkedClusters {
   /** Throws `unavailable` if one of them is known to be down, before anything is written. */
   expectAll(bucket: Bucket): void;
-  /** True if each of them has said that it can read a record with a write id. */
-  readWriteIds(bucket: Bucket): boolean;
   /**
    * Sends a write that was acknowledged here. At `EACH_QUORUM`, the promise settles when a quorum in each cluster has
    * it, or rejects with `write-indeterminate`. At other levels, the caller does not wait.

@@ -8,7 +8,6 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import { bodyDigest } from "../../local/replica/idempotency.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import { type PendingWrite, mayBeMintedTwice } from "../request/pending-write.ts";
-import type { LinkedClusters } from "./linked-clusters.ts";
 
 /** Call this before the route of a client's write begins. An `Idempotency-Key` names a write across routes. */
 export function nameRoute({ ports }: LocalNode, write: PendingWrite): void {
@@ -18,17 +17,12 @@ export function nameRoute({ ports }: LocalNode, write: PendingWrite): void {
 }
 
 /** Under last write wins, the timestamps order all versions, so only a second offer needs an id. */
-export function attemptOf(
-  linked: LinkedClusters | undefined,
-  write: PendingWrite,
-  set: ReplicaSet,
-): Attempt {
+export function attemptOf(write: PendingWrite, set: ReplicaSet): Attempt {
   const { place, request, routeId, offeredHlc, mayBeStored = false } = write;
   const hasKey = request.idempotencyKey !== "";
   if ((!hasKey && routeId === 0) || !mayBeMintedTwice(request)) return ONLY_ATTEMPT;
-  const { conflicts, links } = place.bucket.properties;
+  const { conflicts } = place.bucket.properties;
   if (set.holders.length === 1 || (conflicts === "lww" && offeredHlc === 0)) return ONLY_ATTEMPT;
-  if (links.length > 0 && linked?.readWriteIds(place.bucket) !== true) return ONLY_ATTEMPT;
   const isRepeat = conflicts !== "lww" && (mayBeStored || (hasKey && hasSilentReplica(set)));
   return { writeId: writeIdOf(nameOf(write)), isRepeat };
 }
