@@ -4,20 +4,20 @@
  *
  *   request -> guard -> health and metrics
  *                    -> hot keys
- *                    -> limits -> body -> forwarding -> the client's transport -> a node
+ *                    -> admission -> body -> forwarding -> the client's transport -> a node
  */
 import { HutchError, messageOf } from "../base/errors.ts";
 import { Cors } from "../http/gate/cors.ts";
 import { Guard } from "../http/gate/guard.ts";
 import type { HttpServer } from "../http/request/request-context.ts";
 import { causeFields, restCodeOf } from "../http/text/problem.ts";
+import { Admission } from "./admission.ts";
 import { type NodeAnswer, ownHeaders, ownProblem, responseOf } from "./answers.ts";
 import { bodyOf, keptBytesOf } from "./bodies.ts";
 import { type Effect, effectOf } from "./effects.ts";
 import { Forwarding, namedNodeOf } from "./forwarding.ts";
 import { HotKeys } from "./hot-keys.ts";
 import { Incoming } from "./incoming.ts";
-import { KEPT_BYTES_MAX, REQUESTS_MAX, STREAMS_MAX } from "./limits.ts";
 import { Nodes, type NodesOptions } from "./nodes.ts";
 import { SidecarMetrics } from "./sidecar-metrics.ts";
 import { Streams } from "./streams.ts";
@@ -39,10 +39,9 @@ export class Sidecar {
   readonly #nodes: Nodes;
   readonly #hotKeys: HotKeys;
   readonly #streams = new Streams();
+  readonly #admission = new Admission(this.#streams);
   readonly #metrics: SidecarMetrics;
   readonly #stopping = new AbortController();
-  #requestCount = 0;
-  #keptBytes = 0;
 
   constructor(options: SidecarOptions) {
     const { hosts, origins, platform } = options;
@@ -52,16 +51,15 @@ export class Sidecar {
     this.#cors = origins.length > 0 ? new Cors(origins) : undefined;
     this.#nodes = nodes;
     this.#hotKeys = new HotKeys(platform, async (incoming, allowedMs) => {
-      this.#admit(incoming, 0);
-      this.#requestCount++;
+      this.#admission.enter(incoming);
       try {
         return await new Forwarding(this.#nodes, incoming, "read").run(allowedMs);
       } finally {
-        this.#requestCount--;
+        this.#admission.leave();
       }
     });
     this.#metrics = new SidecarMetrics({
-      requests: () => this.#requestCount,
+      requests: () => this.#admission.requestCount,
       streams: () => this.#streams.count,
       hotHits: () => this.#hotKeys.hitCount,
       nodes: () => nodes.pool.size,
@@ -147,15 +145,16 @@ export class Sidecar {
 
   /** @throws HutchError `overloaded` */
   #forward(incoming: Incoming): Promise<Response> {
-    const bytes = keptBytesOf(incoming);
-    this.#admit(incoming, bytes);
-    return this.#exchange(incoming, effectOf(incoming), bytes);
+    const effect = effectOf(incoming);
+    this.#admission.enter(incoming);
+    return this.#exchange(incoming, effect);
   }
 
-  async #exchange(incoming: Incoming, effect: Effect, bytes: number): Promise<Response> {
-    this.#requestCount++;
-    this.#keptBytes += bytes;
+  async #exchange(incoming: Incoming, effect: Effect): Promise<Response> {
+    let bytes = 0;
     try {
+      this.#admission.keep(keptBytesOf(incoming));
+      bytes = keptBytesOf(incoming);
       const body =
         bytes === 0
           ? undefined
@@ -169,22 +168,12 @@ export class Sidecar {
     } catch (thrown) {
       return this.#problem(incoming, thrown);
     } finally {
-      this.#requestCount--;
-      this.#keptBytes -= bytes;
+      this.#admission.leave();
+      this.#admission.release(bytes);
       if (effect !== "read") this.#hotKeys.written(incoming.named?.place);
       if (effect === "other" && CHANGES_BUCKET.test(incoming.path))
         this.#nodes.transport.recognition.clear();
     }
-  }
-
-  /** Open streams hold up no request for a key. */
-  #admit({ named }: Incoming, bytes: number): void {
-    if (this.#requestCount >= REQUESTS_MAX)
-      throw overloaded(`${REQUESTS_MAX} requests wait for nodes`);
-    if (this.#keptBytes + bytes > KEPT_BYTES_MAX)
-      throw overloaded(`bodies take ${this.#keptBytes} bytes`);
-    if (!named && this.#streams.count >= STREAMS_MAX)
-      throw overloaded(`${STREAMS_MAX} streams are open`);
   }
 
   /** A node may still be writing while it streams its results. */
@@ -214,11 +203,4 @@ export class Sidecar {
   #headers(): Record<string, string> {
     return ownHeaders(this.#options.platform.newIdempotencyKey());
   }
-}
-
-function overloaded(reason: string): HutchError {
-  return new HutchError(
-    "overloaded",
-    `Cannot take the request: the sidecar is at its limit, because ${reason}`,
-  );
 }
