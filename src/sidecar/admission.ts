@@ -21,13 +21,15 @@ export class Admission {
   /**
    * A request that has entered leaves once. Open streams hold up no request for a key.
    *
+   * @param bodyBytes are kept with it
    * @throws HutchError `overloaded`
    */
-  enter(incoming: Incoming): void {
+  enter(incoming: Incoming, bodyBytes: number = 0): void {
     if (this.requestCount >= REQUESTS_MAX)
       throw this.#refusal(`${REQUESTS_MAX} requests wait for nodes`);
     if (!incoming.named && this.#streams.count >= STREAMS_MAX)
       throw this.#refusal(`${STREAMS_MAX} streams are open`);
+    this.keep(bodyBytes);
     this.requestCount++;
   }
 

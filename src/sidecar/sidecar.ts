@@ -145,16 +145,13 @@ export class Sidecar {
 
   /** @throws HutchError `overloaded` */
   #forward(incoming: Incoming): Promise<Response> {
-    const effect = effectOf(incoming);
-    this.#admission.enter(incoming);
-    return this.#exchange(incoming, effect);
+    const [effect, bytes] = [effectOf(incoming), keptBytesOf(incoming)];
+    this.#admission.enter(incoming, bytes);
+    return this.#exchange(incoming, effect, bytes);
   }
 
-  async #exchange(incoming: Incoming, effect: Effect): Promise<Response> {
-    let bytes = 0;
+  async #exchange(incoming: Incoming, effect: Effect, bytes: number): Promise<Response> {
     try {
-      this.#admission.keep(keptBytesOf(incoming));
-      bytes = keptBytesOf(incoming);
       const body =
         bytes === 0
           ? undefined
