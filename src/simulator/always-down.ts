@@ -10,6 +10,7 @@
  * if the rounds have kept their leader. No acknowledged put or delete is lost.
  */
 import type { Violation } from "../checkers/history.ts";
+import { SETTLE_MS_MAX } from "../cluster/membership/layout/outage.ts";
 import type { SimCluster } from "./cluster.ts";
 import { checkCutOffHost } from "./cut-off-host.ts";
 import { SimOperator } from "./operator.ts";
@@ -50,6 +51,8 @@ class AlwaysDownRun {
 
   run(): Violation[] {
     const cluster = this.#cluster;
+    // The faults of the run may have been a large outage, whose hosts are spared until they have settled.
+    cluster.world.run(Math.min(cluster.config.removeDeadAfterMs, SETTLE_MS_MAX));
     const pair = this.#runningInRack.slice(0, 2);
     const lost = checkCutOffHost(cluster, pair);
     if (lost.length > 0) return lost;
