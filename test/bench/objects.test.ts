@@ -5,16 +5,23 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { objectsOf } from "../../bench/support/heap-objects.ts";
 import { type LocalNodes, startLocalNodes } from "../../bench/support/local-nodes.ts";
+import { PauseGuard } from "../../src/cluster/membership/pause-guard.ts";
 
 const REQUESTS = 100;
 const WARMUP_ROUNDS = 5;
 const VALUE = new Uint8Array(100).fill(120);
 
 let node: LocalNodes;
+const afterStall = Object.getOwnPropertyDescriptor(PauseGuard.prototype, "isAfterStall");
 beforeAll(async () => {
+  // Counting a large heap stalls the node, whose next writes would then wait for news of their clients.
+  Object.defineProperty(PauseGuard.prototype, "isAfterStall", { get: () => false });
   node = await startLocalNodes(1);
 });
-afterAll(() => node.stop());
+afterAll(() => {
+  Object.defineProperty(PauseGuard.prototype, "isAfterStall", afterStall);
+  return node.stop();
+});
 
 type Send = () => unknown;
 

@@ -80,12 +80,17 @@ function broughtBackFrom(source: string): Story {
 
 /**
  * `kill` ends n1 while it coordinates writes that no other replica has. Their keys are deleted before it is back.
- * Beside a node of the previous release they have no write ids, and so return.
+ * While a bucket has one replica, writes have no ids. These lose theirs on the way, and so return.
  */
 function returnAfter(kill: (cluster: SimCluster) => void): void {
   const plan = drawPlan(1, { features: ["keys"], nodes: 4, faults: [], changes: [] });
-  const stage = new Stage({ ...plan, olderNodes: [1], knobs: {}, distanceMs: 0 }, {}, true);
+  const changes = [{ kind: "change n", atMs: Infinity, n: 1 }];
+  const stage = new Stage({ ...plan, olderNodes: [], changes, knobs: {}, distanceMs: 0 }, {}, true);
   const cluster = stage.cluster.form();
+  const { peers } = cluster.clusterOf(3).local;
+  const send = peers.send.bind(peers);
+  peers.send = (to, request, ...rest) =>
+    send(to, request.kind === "coordinate" ? { ...request, routeId: 0 } : request, ...rest);
   const { world } = cluster;
   stage.makeBuckets([SHARED]);
   world.run(STEADY_AFTER_MS + 2000);

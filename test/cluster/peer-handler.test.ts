@@ -273,6 +273,8 @@ test("coordinate assigns one version here and does not forward; a node that may 
     bucket: "demo",
     key: utf8("k"),
     request: { ...PUT, value: utf8("v"), consistency: levelConsistency("QUORUM", 3, false) },
+    offeredHlc: 0,
+    doubted: [],
   };
   for (const node of [b, d])
     expect(ask(node, message)).toMatchObject({ kind: "failed", code: "unavailable" });

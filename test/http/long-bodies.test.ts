@@ -1,5 +1,6 @@
 /** Bodies as large as their routes allow, of shapes that take long: others are answered meanwhile, and what nobody needs is refused before it is read. */
 import { describe, expect, test } from "bun:test";
+import { RECORD_BOUNDS } from "../../src/http/keys/transfer-routes.ts";
 import { ROUTES } from "../../src/http/routes.ts";
 import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "./fixture.ts";
@@ -96,7 +97,7 @@ describe("long bodies", () => {
 
   test("a line of an import with more values than a record can have fails alone", async () => {
     const f = await fixture();
-    const meta = Array.from({ length: 70_000 }, (_, i) => `"${i}":""`).join();
+    const meta = Array.from({ length: RECORD_BOUNDS.valuesMax + 1 }, (_, i) => `"${i}":""`).join();
     const lines = [
       `{"key":"a","value":"","meta":{${meta}}}`,
       `{"key":"a","record":{${meta}}}`,

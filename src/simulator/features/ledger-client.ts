@@ -97,7 +97,7 @@ export class LedgerClient {
     const { plan, cluster } = this.stage;
     const mayHaveOneReplica =
       cluster.config.n < 2 || plan.changes.some(({ kind }) => kind === "change n");
-    return bucket === SHARED.name && !mayHaveOneReplica && (plan.olderNodes ?? []).length === 0;
+    return bucket === SHARED.name && !mayHaveOneReplica;
   }
 
   /** For a write that was sent at that time, and has just been acknowledged. */

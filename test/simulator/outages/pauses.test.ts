@@ -156,7 +156,10 @@ describe("a coordinator whose machine sleeps does not write over what was acknow
     const sleptAtMs = cluster.nowMs;
     const older = cluster.request(other, PATH, { method: "PUT", body: "older" });
     expect(older.status).toBe(204);
-    // With a context the node that takes a write mints it itself.
+    // The next write must not wait for the sleeper again.
+    const { id } = cluster.clusterOf(minter).local;
+    const { local } = cluster.clusterOf(other);
+    local.cluster.aside.set(id, { untilMs: local.clock.monoMs() + 100 });
     const context = older.headers.get("X-Causal-Context")!;
     const newer = { method: "PUT", body: "newer", headers: { "X-Causal-Context": context } };
     expect(cluster.request(other, PATH, newer).status).toBe(204);
