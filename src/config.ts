@@ -384,14 +384,21 @@ export const PRESETS: Readonly<Record<Config["preset"], Partial<Config>>> = {
 /** `memtableAgeMs` is `memtable-age`. */
 export function settingName(key: SettingKey): string {
   const setting: AnySetting = SETTINGS[key];
-  return (
-    setting.name ?? key.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
-  );
+  return setting.name ?? dashedName(key);
+}
+
+/** The name of a setting that has none of its own, also of one that only a sidecar has. */
+export function dashedName(key: string): string {
+  return key.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
 
 /** `memtableAgeMs` is `HUTCH_MEMTABLE_AGE`. */
 export function variableName(key: SettingKey): string {
-  return `HUTCH_${settingName(key).replaceAll("-", "_").toUpperCase()}`;
+  return variableOf(settingName(key));
+}
+
+export function variableOf(name: string): string {
+  return `HUTCH_${name.replaceAll("-", "_").toUpperCase()}`;
 }
 
 export const SETTING_KEYS = Object.keys(SETTINGS) as readonly SettingKey[];

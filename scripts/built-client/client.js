@@ -5403,6 +5403,9 @@ class NodePool {
     this.#next = firstIndex;
     this.#probe = probe;
   }
+  get nodes() {
+    return this.#nodes;
+  }
   get size() {
     return this.#nodes.length;
   }

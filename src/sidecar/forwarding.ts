@@ -26,6 +26,7 @@ import {
 } from "./effects.ts";
 import type { Incoming } from "./incoming.ts";
 import type { CallersRequest, Nodes } from "./nodes.ts";
+import type { TimedInit } from "./timing.ts";
 
 /** Bun repeats these methods by itself when a kept connection breaks. */
 const RESENT: readonly string[] = ["GET", "HEAD", "OPTIONS", "PUT", "DELETE"];
@@ -74,7 +75,8 @@ export class Forwarding {
       path: incoming.target,
       body,
       hasNewKey: this.#hasOwnKey || head.isFirstAttempt,
-      onInit: (init) => {
+      onInit: (init: TimedInit) => {
+        init.timing = incoming.timing;
         // The transport's own way would drop the empty ones.
         Object.assign(init.headers!, headers); // `requestInit` has made them
         if (isAlone) init.keepalive = false;

@@ -6,6 +6,7 @@ import { HutchError, attempt } from "../base/errors.ts";
 import { parseDurationMs } from "../base/text/spellings.ts";
 import { type HttpServer, RequestContext } from "../http/request/request-context.ts";
 import { Query } from "../http/text/query.ts";
+import { Timing } from "./timing.ts";
 
 const KEY_PATH = /^\/v1\/(kv|touch)(64)?\/([^/]+)\/(.+)$/s;
 /** More than a node takes. */
@@ -29,6 +30,7 @@ export interface NamedKey {
 export class Incoming extends RequestContext {
   /** `undefined` on the other routes, and for a bucket or key that a node will refuse. */
   readonly named: NamedKey | undefined;
+  readonly timing: Timing = new Timing();
 
   constructor(request: Request, server: Partial<HttpServer> | undefined) {
     super("", request, server);

@@ -10,12 +10,14 @@ import { AddressCheck } from "../client/transport/address-check.ts";
 import { RingView } from "../client/transport/ring-view.ts";
 import { RETRIES_DEFAULT, TIMEOUT_MS_DEFAULT, Transport } from "../client/transport/transport.ts";
 import { RequestError } from "../client/values/errors.ts";
+import { shownUrl } from "../client/wire/node-url.ts";
 import { readJson } from "../client/wire/readings.ts";
 import type { Send, WireRequest } from "../client/wire/wire.ts";
 import type { Logger } from "../ports/logger.ts";
 import { ConfirmingPool } from "./confirming-pool.ts";
 import type { NamedKey } from "./incoming.ts";
 import { RING_EVERY_MS } from "./limits.ts";
+import type { TimedInit } from "./timing.ts";
 
 /** The pause after a failure, and after a new layout, whose nodes may still be starting. */
 const RING_AGAIN_MS = 1000;
@@ -75,11 +77,16 @@ export class Nodes {
       isRetryingProblems: true,
       isPatient: true,
     };
+    const sendConfirmed = pool.confirming(platform.sendEncoded);
+    const send = (url: string, init: TimedInit): Promise<Response> => {
+      init.timing?.sent(url, platform.nowMs());
+      return sendConfirmed(url, init);
+    };
     this.#options = options;
     this.pool = pool;
     this.transport = new Transport({
       ...rules,
-      platform: { ...platform, send: pool.confirming(platform.sendEncoded) },
+      platform: { ...platform, send },
       addressCheck: urls.length > 1 ? new CallersAddressCheck(platform, urls) : undefined,
     });
     const protocol = ["https:", "http:"].find((one) => urls.some((url) => url.startsWith(one)));
@@ -100,9 +107,16 @@ export class Nodes {
     return this.#ring!.ownersOf(bucket, text, isWrite); // it has a layout
   }
 
+  /** The name of the node to which a request has gone, or else its address; "" if it is forgotten. */
+  nameOf(requestUrl: string): string {
+    const node = this.pool.nodes.find(({ url }) => requestUrl.startsWith(`${url}/`));
+    if (node === undefined) return "";
+    return node.isBalancer || node.id === "" ? shownUrl(node.url) : node.id;
+  }
+
   /** Resolves to the answer of a node that is ready. @param path `/readyz`, with the caller's query */
-  ready(path: string): Promise<unknown> {
-    const call = { isWrite: false, awaitsNode: false, timeoutMs: READY_MS };
+  ready(path: string, timeoutMs: number = READY_MS): Promise<unknown> {
+    const call = { isWrite: false, awaitsNode: false, timeoutMs };
     return this.transport.run({ method: "GET", path }, call, readJson);
   }
 
@@ -136,7 +150,8 @@ export class Nodes {
       if (thrown instanceof RequestError && [401, 403].includes(thrown.status)) {
         this.#state = "refused";
         this.pool.forget(() => true);
-        const remedy = "only --url is used; give the sidecar a token with the role read";
+        const remedy =
+          "only --url is used; give the sidecar a token of `hutch token create --role read --bucket none`";
         if (state !== "refused") logger.warn("ring_refused", { reason, remedy });
         return RING_EVERY_MS;
       }

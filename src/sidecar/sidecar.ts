@@ -7,6 +7,7 @@
  *                    -> admission -> body -> forwarding -> the client's transport -> a node
  */
 import { HutchError, messageOf } from "../base/errors.ts";
+import { TIMEOUT_MS_DEFAULT } from "../client/transport/transport.ts";
 import { Cors } from "../http/gate/cors.ts";
 import { Guard } from "../http/gate/guard.ts";
 import type { HttpServer } from "../http/request/request-context.ts";
@@ -19,10 +20,11 @@ import { Forwarding, namedNodeOf } from "./forwarding.ts";
 import { HotKeys } from "./hot-keys.ts";
 import { Incoming } from "./incoming.ts";
 import { Nodes, type NodesOptions } from "./nodes.ts";
+import { RequestTimes, type TimesOptions } from "./request-times.ts";
 import { SidecarMetrics } from "./sidecar-metrics.ts";
 import { Streams } from "./streams.ts";
 
-export interface SidecarOptions extends NodesOptions {
+export interface SidecarOptions extends NodesOptions, TimesOptions {
   /** The names that callers may use, besides the loopback ones. */
   readonly hosts: readonly string[];
   readonly origins: readonly string[];
@@ -41,6 +43,7 @@ export class Sidecar {
   readonly #streams = new Streams();
   readonly #admission = new Admission(this.#streams);
   readonly #metrics: SidecarMetrics;
+  readonly #times: RequestTimes;
   readonly #stopping = new AbortController();
 
   constructor(options: SidecarOptions) {
@@ -58,13 +61,12 @@ export class Sidecar {
         this.#admission.leave();
       }
     });
-    this.#metrics = new SidecarMetrics({
+    this.#metrics = new SidecarMetrics(nodes, {
       requests: () => this.#admission.requestCount,
       streams: () => this.#streams.count,
       hotHits: () => this.#hotKeys.hitCount,
-      nodes: () => nodes.pool.size,
-      layoutVersion: () => nodes.layoutVersion,
     });
+    this.#times = new RequestTimes(this.#metrics.all, nodes, options);
   }
 
   /** Begins to follow the ring. Requests are served without it too. */
@@ -83,9 +85,24 @@ export class Sidecar {
     return this.#cors.around(request, () => this.#receive(request, server));
   }
 
+  /** Serves the address of `--metrics-listen`, under any host name. No request goes from there to a node. */
+  answerScrape(request: Request): Response {
+    const incoming = new Incoming(request, undefined);
+    if (incoming.isRead && incoming.path === "/metrics")
+      return this.#metrics.answer(this.#headers());
+    const detail = "Cannot serve the request: this address has only GET /metrics";
+    const id = this.#options.platform.newIdempotencyKey();
+    return ownProblem(incoming, new HutchError("no-such-route", detail), id);
+  }
+
+  /** Rejects unless a node is ready. */
+  async reachNode(): Promise<void> {
+    await this.#nodes.ready("/readyz", TIMEOUT_MS_DEFAULT);
+  }
+
   #receive(request: Request, server: Partial<HttpServer> | undefined): Answer {
     this.#metrics.requests.value++;
-    return this.#serve(new Incoming(request, server));
+    return this.#times.measure(new Incoming(request, server), (incoming) => this.#serve(incoming));
   }
 
   #serve(incoming: Incoming): Answer {

@@ -48,7 +48,8 @@ export async function holderOf(token: string): Promise<TokenHolder> {
 export const getJson = <T>(path: string, signal?: AbortSignal): Promise<T> =>
   client.json(path, signal) as Promise<T>;
 
-export const NO_ANSWER = "The node does not respond";
+/** The server of the page may be a sidecar or a proxy, so a node may not be at fault. */
+export const NO_ANSWER = "The server does not respond";
 
 /** Whether a node has refused or failed the request. */
 export function isProblem(thrown: unknown): thrown is RequestError {

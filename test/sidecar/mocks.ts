@@ -192,6 +192,7 @@ export function startSidecar(
     ringToken: () => "",
     hosts: [],
     origins: [],
+    slowRequestMs: 0,
     platform,
     logger,
     ...options,

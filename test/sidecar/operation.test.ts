@@ -1,13 +1,24 @@
 /** `hutch sidecar` as a process: its start, its refusals, and its end. */
 import { expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { OUTAGE_MS_MAX } from "../../src/client/transport/retry-policy.ts";
+import { loggerTo } from "../../src/ports/logger.ts";
 import { freePort } from "../harness/free-port.ts";
+import { pageText } from "../harness/pages.ts";
 import { hutchProgram } from "../harness/program.ts";
-import { MockCluster, MockNode, problemIn, soon, startSidecar, stopAfterEach } from "./mocks.ts";
+import {
+  MockCluster,
+  MockNode,
+  NEVER,
+  problemIn,
+  soon,
+  startRouting,
+  startSidecar,
+  stopAfterEach,
+} from "./mocks.ts";
 
 stopAfterEach();
 
@@ -42,7 +53,8 @@ test("it starts before its cluster, refuses quickly in a lasting outage, and ser
   expect(cluster.all.map(({ target }) => target)).toContain("/readyz?quorum");
   expect(await (await side.call("/v1/kv/b/k")).text()).toBe("ok");
   expect(await side.metric('errors_total{code="unavailable"}')).toBe(2);
-  const namesIn = (text: string): Set<string> => new Set(text.match(/hutch_sidecar_\w+/g));
+  const namesIn = (text: string): Set<string> =>
+    new Set(text.replaceAll(/_(?:bucket|count|sum)\b/g, "").match(/hutch_sidecar_\w+/g));
   const page = readFileSync(join(import.meta.dir, "../../docs/reference/metrics.md"), "utf8");
   expect(namesIn(await (await side.call("/metrics")).text())).toEqual(namesIn(page));
 });
@@ -51,6 +63,7 @@ test.each([
   [[], 64, "--url"],
   [["--url", "localhost:7001"], 78, "the sidecar itself"],
   [["--url", "127.0.0.1:1", "--listen", "0.0.0.0:7001"], 78, "--insecure-bind-public"],
+  [["--url", "127.0.0.1:1", "--metrics-listen", "0.0.0.0:7001"], 78, "another port"],
 ])("it refuses to start with %j", async (words, code, remedy) => {
   const child = spawn(words);
   expect([await child.exited, await child.stderr.text()]).toEqual([
@@ -111,6 +124,133 @@ test(`beside ${WATCHES} watches it serves other calls, and on SIGTERM it finishe
   } finally {
     child.kill("SIGKILL");
     rmSync(folder, { recursive: true });
+  }
+});
+
+test("a slow request is logged with the node that it waited for, and is in the metrics", async () => {
+  const cluster = new MockCluster(2);
+  const lines: unknown[] = [];
+  const logger = loggerTo((_, event, fields) => event === "slow_request" && lines.push(fields));
+  const side = await startRouting(cluster, { logger, slowRequestMs: 3000 });
+  const upOf = ({ id, url }: MockNode) => side.metric(`node_up{node="${id}",address="${url}"}`);
+  expect(await Promise.all(cluster.nodes.map(upOf))).toEqual([1, 1]);
+  await side.call("/v1/kv/b/quick");
+  cluster.handler = (_, node) => {
+    if (node.id === "n2") return undefined;
+    side.skip(3000);
+    node.kill();
+    return NEVER;
+  };
+  expect((await side.call("/v1/kv/b/private", { method: "PATCH", body: "{}" })).status).toBe(200);
+  const expected = { operation: "write", reason: "forward", node: "n1", attempts: 2 };
+  expect(lines).toEqual([expect.objectContaining({ ...expected, bucket: "b", requestId: "r1" })]);
+  expect(JSON.stringify(lines)).not.toContain("private");
+  const times = (part: string, operation: string) =>
+    side.metric(`request_seconds_${part}{operation="${operation}",outcome="ok"}`);
+  expect([await times("count", "read"), await times("count", "other")]).toEqual([1, 0]);
+  expect(await times("sum", "write")).toBeGreaterThanOrEqual(3);
+  expect(await side.metric("slow_requests_total")).toBe(1);
+  expect(await Promise.all(cluster.nodes.map(upOf))).toEqual([0, 1]);
+});
+
+function sharing(url: string, port: number): string[] {
+  return ["--url", url, "--listen", `127.0.0.1:${port}`, "--share-port"];
+}
+
+async function untilReady({ stdout }: ReturnType<typeof spawn>): Promise<void> {
+  const { value = "" } = await stdout.getReader().read();
+  expect(Buffer.from(value).toString()).toContain("is ready");
+}
+
+test("the address of the metrics serves them under any name, and nothing else", async () => {
+  const [cluster, address] = [new MockCluster(1), `127.0.0.1:${freePort()}`];
+  await using child = spawn(["--url", cluster.urls[0]!, "--listen", `127.0.0.1:${freePort()}`], {
+    HUTCH_METRICS_LISTEN: address,
+  });
+  await untilReady(child);
+  const get = (path: string) => fetch(`http://${address}${path}`, { headers: { Host: "app-1" } });
+  for (const path of ["/metrics", "/metrics?node=n1"])
+    expect(await (await get(path)).text()).toContain("hutch_sidecar_node_up");
+  for (const path of ["/v1/kv/b/k", "/ui", "/readyz"]) expect((await get(path)).status).toBe(404);
+  expect(cluster.seen).toEqual([]);
+});
+
+/** Sends one write after the other until `isOver`, and reconnects only when it is told to. Rejects if one is lost. */
+async function keepWriting(port: number, isOver: () => boolean): Promise<void> {
+  while (!isOver())
+    await new Promise<void>((resolve, reject) => {
+      const socket = connect(port, "127.0.0.1");
+      const send = () =>
+        socket.write("PUT /v1/kv/b/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n");
+      socket.on("connect", send).on("error", reject);
+      socket.on("close", () => reject(new Error("a request got no response")));
+      socket.on("data", (bytes) => {
+        if (!bytes.includes("HTTP/1.1 204")) return reject(new Error(`${bytes}`));
+        if (!isOver() && !/^connection: close/im.test(`${bytes}`)) return void setTimeout(send, 1);
+        resolve();
+        socket.destroy();
+      });
+    });
+}
+
+test("an instance of the systemd unit replaces another, and no write fails", async () => {
+  const [cluster, port] = [new MockCluster(1), freePort()];
+  const folder = mkdtempSync(join(tmpdir(), "hutch-sidecar-"));
+  cluster.handler = (_, node) => node.respond(null, 204);
+  const env = { HUTCH_URL: cluster.urls[0]!, HUTCH_LISTEN: `127.0.0.1:${port}` };
+  const start = async (instance: string) => {
+    const unit = pageText("ops/systemd/hutch-sidecar@.service")
+      .replaceAll("%t", folder)
+      .replaceAll("%i", instance);
+    const line = (key: string): string => new RegExp(`^${key}=(.*)$`, "m").exec(unit)![1]!;
+    mkdirSync(join(folder, line("RuntimeDirectory")));
+    const child = spawn(
+      line("ExecStart")
+        .replace(/ --ca \S+/, "")
+        .split(" ")
+        .slice(2),
+      env,
+    );
+    const post = Bun.spawn(["sh", "-c", line("ExecStartPost")], {
+      env: { PATH: process.env["PATH"], MAINPID: `${child.pid}` },
+    });
+    expect(await post.exited).toBe(0);
+    return child;
+  };
+  let isOver = false;
+  try {
+    await using old = await start("a");
+    const writers = Promise.all(Array.from({ length: 16 }, () => keepWriting(port, () => isOver)));
+    await using _new = await start("b");
+    old.kill("SIGTERM");
+    expect(await Promise.race([old.exited, writers])).toBe(0);
+    const count = cluster.seen.length;
+    await Promise.race([soon("more writes", () => cluster.seen.length > count + 50), writers]);
+    isOver = true;
+    await writers;
+  } finally {
+    isOver = true;
+    rmSync(folder, { recursive: true });
+  }
+});
+
+test("it shares a port only on request, only with a sidecar, and only if it reaches a node", async () => {
+  const [cluster, port] = [new MockCluster(2), freePort()];
+  const [url, ofNode] = [cluster.urls[0]!, Number(new URL(cluster.urls[1]!).port)];
+  await using running = spawn(sharing(url, port));
+  await untilReady(running);
+  const refusals = [
+    [sharing(url, port).slice(0, -1), "another process has the port"],
+    [sharing(url, ofNode), "is no sidecar"],
+    [sharing(`127.0.0.1:${freePort()}`, port), "leave that one running"],
+  ] as const;
+  for (const [words, reason] of refusals) {
+    await using child = spawn(words);
+    expect([await child.stdout.text(), await child.stderr.text()]).toEqual([
+      "",
+      expect.stringContaining(reason),
+    ]);
+    expect(await child.exited).toBeGreaterThan(0);
   }
 });
 

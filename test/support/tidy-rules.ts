@@ -51,6 +51,7 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
     folders: [
       ...["base", "ports", "client", "http/gate/guard.ts", "http/gate/cors.ts"],
       ...["http/request/request-context.ts", "http/text/problem.ts", "http/text/query.ts"],
+      ...["http/observe/slow-requests.ts", "http/request/http-counters.ts"],
       "http/exchange/late-body.ts",
     ],
   },

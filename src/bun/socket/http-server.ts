@@ -30,6 +30,8 @@ export interface HttpServerOptions {
   readonly idleTimeout?: number;
   /** Other processes may listen on the same address; the kernel distributes connections among them. */
   readonly isShared?: boolean;
+  /** A stop holds responses back as a renewal does, so that it breaks no request of a busy client. */
+  readonly isStopHeld?: boolean;
   /** With it clients connect by TLS 1.2 or later only; Bun refuses what is older. */
   readonly certificate?: Pick<Certificate, "cert" | "key"> | undefined;
 }
@@ -157,6 +159,8 @@ class RenewableServer implements HttpServer {
 
   async stop(graceMs = STOP_GRACE_MS): Promise<void> {
     this.#isStopping = true;
+    if (this.#options.isStopHeld && graceMs > 2 * RENEWAL_HOLD_MS)
+      await (this.#current.replaced ??= Bun.sleep(RENEWAL_HOLD_MS));
     await Promise.all([this.#current, ...this.#old].map(({ server }) => stop(server, graceMs)));
   }
 }
@@ -164,11 +168,11 @@ class RenewableServer implements HttpServer {
 /** The port with one certificate, or with none. */
 class Listener {
   readonly server: Bun.Server<undefined>;
-  /** Set when a renewal begins. It settles when another listener has the port. */
+  /** Set when a renewal or a held stop begins. It settles when this listener gives up the port. */
   replaced: Promise<void> | undefined;
 
   constructor(options: HttpServerOptions) {
-    const { hostname, port, certificate } = options;
+    const { hostname, port, certificate, isStopHeld } = options;
     const deliver = (response: Response): Response | Promise<Response> =>
       this.replaced === undefined ? response : this.#deliverLast(response);
     try {
@@ -177,7 +181,7 @@ class Listener {
         port,
         ...(certificate && { tls: { cert: certificate.cert, key: certificate.key } }),
         reusePort: options.isShared === true,
-        ...serving(options, certificate && deliver),
+        ...serving(options, certificate || isStopHeld ? deliver : undefined),
       });
     } catch (thrown) {
       throw listenError(thrown, `"${hostname}:${port}"`);

@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { HutchError } from "../../base/errors.ts";
 import { isEverywhere, numericHost, travelsReadable } from "../../base/machine/this-machine.ts";
 import { createBunLogger } from "../../bun/logger/logger.ts";
+import { type HttpServer, startHttpServer } from "../../bun/socket/http-server.ts";
 import { withSockets } from "../../client/platform/node-send.ts";
 import { runtimeOf } from "../../client/platform/runtime.ts";
 import { trustingSend } from "../../client/platform/trust.ts";
@@ -10,7 +11,7 @@ import { webPlatform } from "../../client/platform/web-platform.ts";
 import { shownUrl, socketOf } from "../../client/wire/node-url.ts";
 import type { Send } from "../../client/wire/wire.ts";
 import { SETTINGS } from "../../config.ts";
-import { formatAddress } from "../../config/setting-kinds.ts";
+import { type Address, formatAddress } from "../../config/setting-kinds.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { SidecarPlatform } from "../../sidecar/nodes.ts";
 import { Sidecar } from "../../sidecar/sidecar.ts";
@@ -23,6 +24,7 @@ import { READY_MARK, print, styled } from "../console/terminal.ts";
 import { ClientPort } from "../serve/client-port.ts";
 import { Ending } from "../serve/ending.ts";
 import { type SidecarSettings, sidecarSettings } from "./sidecar-settings.ts";
+import { checkTakeOver } from "./take-over.ts";
 
 export async function runSidecar(options: Options): Promise<void> {
   const settings = sidecarSettings(options);
@@ -33,34 +35,54 @@ export async function runSidecar(options: Options): Promise<void> {
   authoritiesFrom(options);
   const hasToken = tokenFrom(options) !== "";
   if (hasToken && urls.some(travelsReadable)) logger.warn("tokens_unencrypted");
+  const platform = sidecarPlatform(urls, authoritiesFile(options), logger);
   const sidecar = new Sidecar({
     urls,
     ringToken: () => tokenFrom(options),
     hosts: [listen.host, ...listOf(settings.hostNames)],
     origins: listOf(settings.allowedOrigins),
-    platform: sidecarPlatform(urls, authoritiesFile(options), logger),
+    slowRequestMs: settings.slowRequestMs,
+    platform,
     logger,
   });
+  if (settings.sharePort) await checkTakeOver(sidecar, platform, urlOf({ listen, tlsCert: "" }));
   const ending = new Ending();
   process.on("SIGHUP", () => ending.onHangUp());
-  const idleTimeout = SETTINGS.idleTimeoutMs.default / 1000;
-  const { host: hostname, port } = listen;
-  const app = { fetch: sidecar.answer.bind(sidecar) };
-  const server = new ClientPort({ app, hostname, port, logger, idleTimeout });
-  await server.takeSocket(settings).catch(async (thrown: unknown) => {
-    await server.stop(0);
-    throw thrown;
-  });
+  const [server, metrics] = await openPorts(sidecar, settings, logger);
   sidecar.start();
-  const url = urlOf({ listen: { host: hostname, port: server.port }, tlsCert: "" });
+  const url = urlOf({ listen: { host: listen.host, port: server.port }, tlsCert: "" });
   const also = socket === "" ? "" : `, also at unix:${socket}`;
   print(`${styled("bold", "hutch sidecar")}${READY_MARK}${url}, for ${urls.map(shownUrl)}${also}`);
   const failure = await ending.reason;
   if (failure === undefined) logger.info("sidecar_stopping");
   else logger.error("sidecar_failed", { code: failure.code, reason: failure.message });
   sidecar.stop();
-  await server.stop(failure === undefined ? settings.shutdownTimeoutMs : 0);
+  const graceMs = failure === undefined ? settings.shutdownTimeoutMs : 0;
+  await Promise.all([server.stop(graceMs), metrics?.stop(graceMs)]);
   process.exit(failure === undefined ? EXIT.ok : exitCodeOf(failure));
+}
+
+/** Returns the server of the application, and that of the metrics. If it throws, none is left open. */
+async function openPorts(
+  sidecar: Sidecar,
+  settings: SidecarSettings,
+  logger: Logger,
+): Promise<[ClientPort, HttpServer | undefined]> {
+  const { listen, metricsListen, sharePort: isShared } = settings;
+  const at = ({ host: hostname, port }: Address) => ({ hostname, port, logger, isShared });
+  const idleTimeout = SETTINGS.idleTimeoutMs.default / 1000;
+  const scrapes = { fetch: sidecar.answerScrape.bind(sidecar) };
+  const app = { fetch: sidecar.answer.bind(sidecar) };
+  const metrics = metricsListen && startHttpServer({ ...at(metricsListen), app: scrapes });
+  let server: ClientPort | undefined;
+  try {
+    server = new ClientPort({ ...at(listen), app, idleTimeout, isStopHeld: true });
+    await server.takeSocket(settings);
+    return [server, metrics];
+  } catch (thrown) {
+    await Promise.all([server?.stop(0), metrics?.stop(0)]);
+    throw thrown;
+  }
 }
 
 /** @param ca the file of the only authorities to trust; "" for those of the system */

@@ -1,12 +1,18 @@
-/** The settings that a sidecar shares with a node. They come from flags and variables; a file would be a node's. */
+/** The settings of a sidecar, mostly those of a node. They come from flags and variables; a file would be a node's. */
 import { type Command, Option } from "commander";
 import { HutchError } from "../../base/errors.ts";
 import { atHome } from "../../base/machine/home.ts";
 import { isLoopback } from "../../base/machine/this-machine.ts";
 import { homeFolder } from "../../bun/home-folder.ts";
-import { type AnySetting, type Config, SETTINGS, settingName, variableName } from "../../config.ts";
+import { type AnySetting, type Config, SETTINGS, dashedName, variableOf } from "../../config.ts";
 import { isLinkVariable } from "../../config/foreign-variables.ts";
-import { Complaint, formatAddress } from "../../config/setting-kinds.ts";
+import {
+  type Address,
+  Complaint,
+  address,
+  formatAddress,
+  toggle,
+} from "../../config/setting-kinds.ts";
 import type { Options } from "../console/option-values.ts";
 import { ownVariable } from "../console/setting-options.ts";
 
@@ -18,23 +24,37 @@ const ABOUT = {
   allowedOrigins: "origins whose web pages may use the sidecar (CORS)",
   insecureBindPublic:
     "allow a --listen beyond loopback, where tokens and values travel unencrypted",
+  sharePort:
+    "let a new sidecar listen beside this one, so that it can replace it; both need the option",
+  metricsListen: "HTTP address that serves only /metrics, and may be public",
   shutdownTimeoutMs: "how long to wait for requests in flight after SIGTERM",
+  slowRequestMs: "log requests that take longer; 0 logs none",
   logLevel: "lowest severity that is logged",
   logFormat: "format of log lines",
 } as const;
 
 type SidecarKey = keyof typeof ABOUT;
-export type SidecarSettings = Pick<Config, SidecarKey>;
+
+export interface SidecarSettings extends Pick<Config, SidecarKey & keyof Config> {
+  readonly sharePort: boolean;
+  readonly metricsListen: Address | undefined;
+}
+
+const KINDS: Readonly<Record<SidecarKey, Pick<AnySetting, "kind" | "default">>> = {
+  ...SETTINGS,
+  sharePort: { kind: toggle(), default: false },
+  metricsListen: { kind: address(), default: undefined },
+};
 
 const KEYS = Object.keys(ABOUT) as SidecarKey[]; // the keys of a constant object are known
 
 export function addSidecarSettings(command: Command): void {
   for (const key of KEYS) {
-    const { kind, default: defaultValue }: AnySetting = SETTINGS[key];
+    const { kind, default: defaultValue } = KINDS[key];
     const value = kind.placeholder === "" ? "" : ` <${kind.placeholder}>`;
-    const shown = value === "" ? "" : kind.show(defaultValue);
+    const shown = value === "" || defaultValue === undefined ? "" : kind.show(defaultValue);
     const suffix = shown === "" ? "" : ` (default: ${shown})`;
-    command.option(`--${settingName(key)}${value}`, ABOUT[key] + suffix);
+    command.option(`--${dashedName(key)}${value}`, ABOUT[key] + suffix);
   }
 }
 
@@ -43,7 +63,13 @@ export function sidecarSettings(options: Options): SidecarSettings {
   // Each value has been read by the kind of its setting.
   const settings = Object.fromEntries(
     KEYS.map((key) => [key, valueOf(options, key)]),
-  ) as SidecarSettings;
+  ) as unknown as SidecarSettings;
+  // With `--share-port` the kernel would allow it, and send calls to the server of the metrics.
+  if (settings.metricsListen?.port === settings.listen.port)
+    throw new HutchError(
+      "bad-config",
+      `Cannot use port ${settings.listen.port} twice: give --metrics-listen another port than --listen`,
+    );
   if (isLoopback(settings.listen.host) || settings.insecureBindPublic) return settings;
   throw new HutchError(
     "bad-config",
@@ -53,8 +79,8 @@ export function sidecarSettings(options: Options): SidecarSettings {
 }
 
 function valueOf(options: Options, key: SidecarKey): unknown {
-  const { kind, default: defaultValue }: AnySetting = SETTINGS[key];
-  const [flag, variable] = [`--${settingName(key)}`, variableName(key)];
+  const { kind, default: defaultValue } = KINDS[key];
+  const [flag, variable] = [`--${dashedName(key)}`, variableOf(dashedName(key))];
   const [typed, text] = [options[new Option(flag).attributeName()], ownVariable(variable)];
   const raw = typed ?? (text === "" || isLinkVariable(variable, text) ? undefined : text);
   if (raw === undefined) return defaultValue;

@@ -64,6 +64,10 @@ export class NodePool {
     this.#probe = probe;
   }
 
+  get nodes(): readonly PoolNode[] {
+    return this.#nodes;
+  }
+
   get size(): number {
     return this.#nodes.length;
   }

@@ -16,8 +16,8 @@
  * costs nothing here.
  */
 import type { Clock } from "../../ports/clock.ts";
-import type { Logger } from "../../ports/logger.ts";
-import type { RequestContext, Waits } from "../request/request-context.ts";
+import type { LogFields, Logger } from "../../ports/logger.ts";
+import type { Waits } from "../request/request-context.ts";
 import { Meter } from "../tokens/grant.ts";
 
 const LINES_PER_SECOND = 5;
@@ -26,13 +26,24 @@ const TELLING_SHARE = 1 / 8;
 /** Replaces a key where keys must not be disclosed. */
 type KeyHash = (bucket: string, key: Uint8Array) => string;
 
+/** A request of a node, or of a sidecar. */
+interface SlowRequest {
+  readonly operation: string;
+  readonly id: string | undefined;
+  readonly bucket: string | undefined;
+  readonly key?: Uint8Array | undefined;
+  readonly waits: Waits | undefined;
+}
+
+type MonoClock = Pick<Clock, "monoMs">;
+
 export class SlowRequests {
   /** `Infinity` disables the log. */
   readonly thresholdMs: number;
   readonly hashOf: KeyHash;
   /** Shorter waits are not kept. */
   readonly tellingMs: number;
-  readonly #clock: Clock;
+  readonly #clock: MonoClock;
   readonly #logger: Logger;
   readonly #lines = new Meter(LINES_PER_SECOND);
   #suppressed = 0;
@@ -40,7 +51,7 @@ export class SlowRequests {
   count = 0;
 
   /** @param slowRequestMs 0 for none */
-  constructor(slowRequestMs: number, keyHash: KeyHash, clock: Clock, logger: Logger) {
+  constructor(slowRequestMs: number, keyHash: KeyHash, clock: MonoClock, logger: Logger) {
     this.thresholdMs = slowRequestMs > 0 ? slowRequestMs : Infinity;
     this.tellingMs = this.thresholdMs * TELLING_SHARE;
     this.hashOf = keyHash;
@@ -49,7 +60,7 @@ export class SlowRequests {
   }
 
   /** @param code of the problem that it became, "" for none */
-  log(exchange: RequestContext, durationMs: number, code: string): void {
+  log(exchange: SlowRequest, durationMs: number, code: string, more?: LogFields): void {
     this.count++;
     if (this.#lines.take(this.#clock.monoMs()) > 0) {
       this.#suppressed++;
@@ -61,7 +72,8 @@ export class SlowRequests {
       ms: Math.round(durationMs),
       ...waitFields(exchange.waits),
       bucket,
-      key: key === undefined ? undefined : this.hashOf(bucket, key),
+      key: key === undefined ? undefined : this.hashOf(bucket ?? "", key),
+      ...more,
       code: code || undefined,
       requestId: id,
       suppressed: this.#suppressed || undefined,

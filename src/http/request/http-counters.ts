@@ -150,7 +150,7 @@ export function outcomeOf(status: number): Outcome {
   return status < 500 ? "refused" : "failed";
 }
 
-function outcomesOf(family: ReturnType<Metrics["histogram"]>, label: string): OutcomeTimes {
+export function outcomesOf(family: ReturnType<Metrics["histogram"]>, label: string): OutcomeTimes {
   const [ok, refused, failed] = OUTCOMES.map((outcome) => family.of(label, outcome));
   return { ok: ok!, refused: refused!, failed: failed! };
 }

@@ -77,7 +77,7 @@ class Live {
   async #run(signal: AbortSignal): Promise<void> {
     let waitMs = WAIT_MIN_MS;
     while (!signal.aborted) {
-      let reason = "The node ended the connection";
+      let reason = "The server ended the connection";
       let refusal = 0;
       try {
         await this.#follow(signal);

@@ -69,7 +69,7 @@ export function Waiting() {
     );
   return (
     <section class="empty">
-      <h1>{status === "gone" ? "No data from the node" : "Connecting to the node"}</h1>
+      <h1>{status === "gone" ? "No data from the server" : "Connecting to the node"}</h1>
       <p>
         {status === "gone"
           ? `${reason}. Trying again.`

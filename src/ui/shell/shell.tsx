@@ -5,6 +5,7 @@ import { forgetDrafts } from "../keys/editing.ts";
 import { live, useLive } from "../live/live.ts";
 import { VIEWS, type View } from "../views.ts";
 import { type Place, usePlace } from "./place.ts";
+import { isDirect, mayOpenNodes } from "./way-in.ts";
 import { useTheme } from "./theme.ts";
 import { useSession } from "../session/session.ts";
 import { SignIn } from "../session/sign-in.tsx";
@@ -122,7 +123,8 @@ function Pulse() {
   const words = { connecting: "Connecting", live: "Live", gone: "Not connected" }[status];
   const nodes = status === "live" ? (sample?.nodes ?? []) : [];
   const downCount = nodes.filter(({ state }) => state === "down").length;
-  const name = <span class="pulse-node">{sample?.node}</span>;
+  const isNamed = status !== "gone" || isDirect(sample, window.location);
+  const name = isNamed && <span class="pulse-node">{sample?.node}</span>;
   // A red dot before the name would suggest that this node is the one that is down.
   if (downCount > 0)
     return (
@@ -157,15 +159,16 @@ const OTHER_NODES_SHOWN = 8;
 function GoneBanner() {
   const { status, reason, sample } = useLive();
   if (status !== "gone") return null;
-  const others =
-    sample?.nodes.filter(({ id, state }) => id !== sample.node && state === "up") ?? [];
+  const { location } = window;
+  const server = isDirect(sample, location) ? sample?.node : location.host;
+  const others = mayOpenNodes(sample, location)
+    ? (sample?.nodes.filter(({ id, state }) => id !== server && state === "up") ?? [])
+    : [];
   return (
     <div class="banner" role="alert">
       <span>
         <strong>
-          {reason === NO_ANSWER
-            ? `${sample?.node ?? "The node"} does not respond.`
-            : `No data from ${sample?.node ?? "the node"}.`}
+          {reason === NO_ANSWER ? `${server} does not respond.` : `No data from ${server}.`}
         </strong>{" "}
         {reason !== NO_ANSWER && `${reason}. `}
         {sample === undefined
@@ -174,7 +177,7 @@ function GoneBanner() {
       </span>
       <span class="banner-links">
         {others.slice(0, OTHER_NODES_SHOWN).map(({ id, address }) => (
-          <a key={id} href={`${window.location.protocol}//${address}/ui${window.location.hash}`}>
+          <a key={id} href={`${location.protocol}//${address}/ui${location.hash}`}>
             Open {id}
           </a>
         ))}

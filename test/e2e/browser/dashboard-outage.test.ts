@@ -6,6 +6,7 @@ import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { put, routeOf, untilAllUp } from "../../harness/cluster-eyes.ts";
 import { ClusterProcess, NodeProcess } from "../../harness/node-process.ts";
+import { startSidecar } from "../../harness/sidecar-process.ts";
 import { describeUnless } from "../../harness/skips.ts";
 import { until } from "../../harness/until.ts";
 import { noBrowser, startBrowser, type WatchedPage, watchedPage } from "../../ui/browser.ts";
@@ -69,6 +70,19 @@ describeUnless(noBrowser)("the dashboard of four nodes", () => {
     await joiner?.end("SIGKILL");
     await cluster?.stop();
     rmSync(directory, { recursive: true, force: true });
+  });
+
+  test("behind a sidecar that has stopped, it names that address and no node", async () => {
+    await using sidecar = await startSidecar([cluster.url(0)]);
+    const own = await watchedPage(browser, [sidecar.url]);
+    await own.page.goto(`${sidecar.url}/ui`);
+    await own.page.locator(".pulse.is-live .pulse-node").waitFor();
+    process.kill(sidecar.pid, "SIGTERM");
+    const banner = own.page.locator(".banner");
+    await banner.getByText(`${new URL(sidecar.url).host} does not respond.`).waitFor();
+    expect(await banner.innerText()).not.toMatch(/\bn\d/);
+    expect(await own.page.locator(".pulse").innerText()).toBe("Not connected");
+    await own.close();
   });
 
   test("a preview goes when its form changes", async () => {

@@ -38,6 +38,7 @@ export declare class NodePool {
 	#private;
 	/** @param probe checks a node in the background; without it, a single call tries the node */
 	constructor(urls: readonly string[], order: PoolOrder, firstIndex?: number, probe?: (node: PoolNode) => void);
+	get nodes(): readonly PoolNode[];
 	get size(): number;
 	get firstUrl(): string;
 	/** No node that has responded is without batches. */

@@ -1,0 +1,37 @@
+/**
+ * Where the time of one request goes, for `slow_request`. The time until its first attempt is `admission`. From then on
+ * it is `forward`, and counts against the node of the latest attempt.
+ */
+import { Waits } from "../http/request/request-context.ts";
+
+/** The options of `fetch` for an attempt of a caller's request. */
+export interface TimedInit extends RequestInit {
+  timing?: Timing;
+}
+
+export class Timing {
+  startMs: number = 0;
+  attemptCount: number = 0;
+  #firstSentMs = 0;
+  #sentMs = 0;
+  #url = "";
+  /** Is made only for a second attempt, or for the log. */
+  #waits: Waits | undefined = undefined;
+
+  sent(url: string, nowMs: number): void {
+    if (this.attemptCount === 0) this.#firstSentMs = nowMs;
+    else (this.#waits ??= new Waits()).add("forward", nowMs - this.#sentMs, this.#url);
+    this.attemptCount++;
+    this.#sentMs = nowMs;
+    this.#url = url;
+  }
+
+  /** Call it once. The `node` of the result is the URL of an attempt, which may contain a key. */
+  waitsUntil(endMs: number): Waits {
+    const waits = this.#waits ?? new Waits();
+    const isSent = this.attemptCount > 0;
+    waits.add("admission", (isSent ? this.#firstSentMs : endMs) - this.startMs, "");
+    if (isSent) waits.add("forward", endMs - this.#sentMs, this.#url);
+    return waits;
+  }
+}
