@@ -10,9 +10,13 @@ A sibling that is a large value has `large` instead of a value, and is read with
 import base64, json, os, random, time
 from urllib.parse import quote
 import requests
+from requests.adapters import HTTPAdapter, Retry
 
 HUTCH = os.environ.get("HUTCH_URL", "http://127.0.0.1:7001")  # one node, or a sidecar
+# A refused connection has sent nothing, so this is safe for writes too. It outlasts a restart of the sidecar.
+RECONNECT = Retry(connect=6, read=False, other=0, backoff_factor=0.1, respect_retry_after_header=False)
 http = requests.Session()  # with tokens: http.headers["Authorization"] = "Bearer ..."
+http.mount("http://", HTTPAdapter(max_retries=RECONNECT))
 
 def path_of(bucket, key):
     if "//" not in f"/{key}" and {".", ".."}.isdisjoint(key.split("/")):  # libraries and proxies rewrite these

@@ -6,23 +6,28 @@ node to be up, so with a bucket for each tenant, a sign-up would fail during an 
     hutch buckets set state --strong true
     hutch buckets set limits --cache 16MiB --ttl 60
 
-The program does not retry its writes, because a sidecar does that for it.
+The program repeats no write that it has sent, because a sidecar does that for it.
 """
 import base64, json, os, secrets, threading, time
 import requests
+from requests.adapters import HTTPAdapter, Retry
 
 HUTCH = os.environ.get("HUTCH_URL", "http://127.0.0.1:7001")  # one node, or a sidecar
 TOKEN = {"Authorization": f"Bearer {os.environ['HUTCH_TOKEN']}"} if os.environ.get("HUTCH_TOKEN") else {}
 SESSION_TTL = "2h"
+# A refused connection has sent nothing, so this is safe for writes too. It outlasts a restart of the sidecar.
+RECONNECT = Retry(connect=6, read=False, other=0, backoff_factor=0.1, respect_retry_after_header=False)
 threads = threading.local()
 
 
-def call(method, bucket, key, headers=None, route="kv64", allow=(), timeout=15, **options):
+def call(method, bucket, key, headers=None, route="kv64", allow=(), timeout=15, reconnect=True, **options):
     """Raises for an error whose status is not in `allow`. The key travels in base64url, so it may be any text."""
     if not hasattr(threads, "http"):
-        threads.http = requests.Session()
+        threads.http, threads.hasty = requests.Session(), requests.Session()
+        threads.http.mount("http://", HTTPAdapter(max_retries=RECONNECT))
+    http = threads.http if reconnect else threads.hasty
     url = f"{HUTCH}/v1/{route}/{bucket}/{base64.urlsafe_b64encode(key.encode()).decode().rstrip('=')}"
-    r = threads.http.request(method, url, headers={**TOKEN, **(headers or {})}, timeout=timeout, **options)
+    r = http.request(method, url, headers={**TOKEN, **(headers or {})}, timeout=timeout, **options)
     if r.ok or r.status_code in allow:
         return r
     raise requests.HTTPError(r.text, response=r)
@@ -111,7 +116,7 @@ class Lock:
 def is_allowed(tenant, caller, requests_max):
     """Counts a request in a fixed window, which is the bucket's ttl. One that cannot be counted passes."""
     try:
-        r = call("PATCH", "limits", f"{tenant}/{caller}", timeout=0.5, json={"increment": 1})
+        r = call("PATCH", "limits", f"{tenant}/{caller}", timeout=0.5, reconnect=False, json={"increment": 1})
     except requests.RequestException as error:
         print(f"The rate limit is off: {error}")
         return True

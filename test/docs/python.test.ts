@@ -113,3 +113,32 @@ testWithPython("they print the same through a sidecar, also after a node has die
     await Promise.all([GUIDE, CARTS].map((each) => expectWhatItSays(each, sidecar.url)));
   }),
 );
+
+/** Its server refuses connections until the program has met that, and then closes each without a response. */
+const RESTARTING = `
+import socket, threading, urllib3
+server, seen = socket.socket(), []
+server.bind(("127.0.0.1", 0))
+def serve():
+    while True:
+        with server.accept()[0] as connection:
+            seen.append(connection.recv(65536).split()[0].decode())
+def start(*_):
+    server.listen()
+    threading.Thread(target=serve, daemon=True).start()
+urllib3.Retry.sleep = start
+HUTCH = f"http://127.0.0.1:{server.getsockname()[1]}"
+try:
+    SEND
+except requests.ConnectionError:
+    print(seen)  # ['PUT']
+`;
+
+testWithPython("they retry a refused connection, and no request that was sent", async () => {
+  const programs = [
+    [GUIDE.split("\nprint(")[0], "http.put(HUTCH)"],
+    [CARTS.split("\nif __name__")[0], 'call("PUT", "b", "k")'],
+    [RECIPES.split("\nif __name__")[0], 'call("PUT", "b", "k")'],
+  ].map(([program, send]) => program + RESTARTING.replace("SEND", send!));
+  await Promise.all(programs.map((program) => expectWhatItSays(program, "")));
+});
