@@ -3,6 +3,8 @@
 #   scrape_configs:
 #     - job_name: hutch
 #       static_configs: [{ targets: ["127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"] }]
+#     - job_name: hutch-sidecar # the addresses of --metrics-listen
+#       static_configs: [{ targets: ["10.0.1.1:7201"] }]
 groups:
   - name: hutch-recording
     rules:
@@ -31,7 +33,7 @@ groups:
           description: The other replicas keep serving reads and writes, and store hints for the node during hint-window.
           runbook_url: docs/runbooks.md#node-down
       - alert: HutchNodeUnreachable
-        expr: up{job=~".*hutch.*"} == 0 or up == 0 and on (job, instance) max_over_time(hutch_build_info[1d])
+        expr: up{job=~".*hutch.*", job!~".*sidecar.*"} == 0 or up == 0 and on (job, instance) max_over_time(hutch_build_info[1d])
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -243,6 +245,30 @@ groups:
           summary: "The full backups of {{ $labels.job }} fail"
           description: The service for recovery points cannot finish a full backup, so its chain grows and no old backup is removed.
           runbook_url: docs/runbooks.md#backup-overdue
+      - alert: HutchSidecarDown
+        expr: up{job=~".*hutch.*sidecar.*"} == 0 or up == 0 and on (job, instance) max_over_time(hutch_sidecar_nodes[1d])
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "The sidecar {{ $labels.instance }} is unreachable"
+          description: Prometheus cannot scrape it. If it has stopped, its application cannot reach the cluster.
+          runbook_url: docs/runbooks.md#sidecar-in-trouble
+      - alert: HutchSidecarFailing
+        expr: sum without (operation, outcome) (rate(hutch_sidecar_request_seconds_count{outcome="failed"}[5m])) / sum without (operation, outcome) (rate(hutch_sidecar_request_seconds_count[5m])) > 0.01 or max without (node, address) (hutch_sidecar_node_up) == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The sidecar {{ $labels.instance }} fails requests"
+          description: It reaches no node, or more than 1 % of its requests fail despite its retries.
+          runbook_url: docs/runbooks.md#sidecar-in-trouble
+      - alert: HutchSidecarSlow
+        expr: histogram_quantile(0.99, sum without (operation, outcome) (rate(hutch_sidecar_request_seconds_bucket{operation!="other",outcome="ok"}[5m]))) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The p99 latency at the sidecar {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: Its log event slow_request names the node that each slow request waited for.
+          runbook_url: docs/runbooks.md#sidecar-in-trouble
       # Both backup alerts expect one backup a day, of either kind, and allow six hours more. They look back over those 30
       # hours, so they stay silent even if every node that knew of the last backup is down or was replaced.
       - alert: HutchBackupStale

@@ -1,5 +1,5 @@
 # A sidecar in an application's pod (docs/reference/sidecar.md). It uses the cluster of ops/kubernetes, and a secret
-# hutch-tokens with the two tokens.
+# hutch-tokens with the two tokens. Create the sidecar's with `--role read --bucket none`, so that it reads no keys.
 apiVersion: v1
 kind: Pod
 metadata:

@@ -146,7 +146,7 @@ async function expectServing({ args, variables, check, appUrl }) {
 
 test("the sidecar of Compose passes the image's health check, and serves the application", async () => {
   const { app, hutch: own } = yamlOf("ops/sidecar/compose.yaml").services;
-  expect(app.network_mode).toBe("service:hutch");
+  expect([app.network_mode, app.depends_on.hutch.restart]).toEqual(["service:hutch", true]);
   expect(own.volumes[0].split(":")[1]).toBe(own.environment.HUTCH_CA);
   const [, check] = /^HEALTHCHECK .* CMD (.*)$/m.exec(pageText("ops/docker/Dockerfile"));
   await expectServing({

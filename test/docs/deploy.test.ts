@@ -155,9 +155,13 @@ test("a deleted key returns from that backup", async () => {
 testUnless(lacking("curl"))("a sidecar serves the application in plain HTTP", async () => {
   const address = `127.0.0.1:${freePort()}`;
   const waiting = "--silent --fail --retry 30 --retry-delay 1 --retry-all-errors";
-  const script = `${sidecar} --listen ${address} > /dev/null & trap "kill $!" EXIT
+  const script = `${sidecar} --listen ${address} > /dev/null 2> sidecar.log & trap "kill $!" EXIT
+    until grep -qs ring_ sidecar.log; do kill -0 $!; sleep 0.05; done
+    ./hutch get demo/hello 2>&1 || :
     ${call.replace("localhost:7001", address)} ${waiting}`;
-  expect(await run(script)).toBe("world");
+  // Its own token finds the nodes, and reads no key.
+  expect(await run(script)).toMatch(/the token is not good for this place[^]*\nworld$/);
+  expect(await run("cat sidecar.log")).toContain("ring_followed");
 });
 
 testUnless(lacking("systemd-analyze"))("systemd accepts the installed units", async () => {

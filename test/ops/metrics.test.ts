@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Metrics } from "../../src/base/telemetry/metrics.ts";
 import { fixture } from "../http/fixture.ts";
-import { withExportedMetrics } from "../support/exported-metrics.ts";
+import { sidecarMetricsText, withExportedMetrics } from "../support/exported-metrics.ts";
 import { parseOpenMetrics } from "../support/models/openmetrics-parser.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 import { metricsText } from "../../src/base/telemetry/exposition.ts";
@@ -81,21 +81,23 @@ describe("metrics of a node", () => {
     for (const one of wrong) expect(() => parseOpenMetrics(one)).toThrow();
   });
 
-  test.each([DASHBOARD, RULES])("%s uses only metrics that a node exports", (path) => {
-    const exported = exportedNames();
-    const used = usedNames(fileOf(path));
-    expect(used.length).toBeGreaterThan(15);
-    expect(used.filter((name) => !exported.has(name))).toEqual([]);
-  });
+  test.each([DASHBOARD, RULES])(
+    "%s uses only metrics that a node or a sidecar exports",
+    async (path) => {
+      const exported = new Set([...exportedNames(), ...usedNames(await sidecarMetricsText())]);
+      const used = usedNames(fileOf(path));
+      expect(used.length).toBeGreaterThan(15);
+      expect(used.filter((name) => !exported.has(name))).toEqual([]);
+    },
+  );
 
   test("docs/reference/metrics.md explains metrics that there are, and all that alerts watch", () => {
     const plainName = (name: string): string => name.replace(/_(bucket|count|sum)$/, "");
     const exported = new Set([...exportedNames()].map(plainName));
     // `sidecar/operation.test.ts` compares those of the sidecar.
-    const explained = usedNames(fileOf("docs/reference/metrics.md")).filter(
-      (name) => !name.startsWith("hutch_sidecar_"),
-    );
-    expect(explained.filter((name) => !exported.has(name))).toEqual([]);
+    const explained = usedNames(fileOf("docs/reference/metrics.md"));
+    const ofNodes = explained.filter((name) => !name.startsWith("hutch_sidecar_"));
+    expect(ofNodes.filter((name) => !exported.has(name))).toEqual([]);
     const watched = usedNames(fileOf(RULES)).map(plainName);
     expect(watched.filter((name) => !explained.includes(name))).toEqual([]);
   });

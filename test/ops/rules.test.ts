@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { withDirectory } from "../harness/node-process.ts";
-import { withExportedMetrics } from "../support/exported-metrics.ts";
+import { sidecarMetricsText, withExportedMetrics } from "../support/exported-metrics.ts";
 import { ROOT } from "../harness/pages.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 import { sliced } from "../support/long-run.ts";
@@ -17,6 +17,7 @@ const dashboard = readFileSync(join(ROOT, "ops/grafana/hutch.json"), "utf8").rep
 test("every series that a rule or a panel names by its labels is there before anything has happened", async () => {
   let lines = [];
   await withExportedMetrics((metrics) => void (lines = metricsText(metrics).split("\n")));
+  lines.push(...(await sidecarMetricsText()).split("\n"));
   const missing = [];
   for (const [selector, name, matchers] of `${rules}${dashboard}`.matchAll(
     /(\w[\w:]*)\{([^{}]+)\}/g,
@@ -91,6 +92,16 @@ const CAUSES = {
   HutchFullBackupFailing: {
     hutch_backup_service_full_failing: "1x120",
     hutch_backup_service_report_timestamp_seconds: "1+60x120",
+  },
+  HutchSidecarDown: { up: "1x5 0x115", hutch_sidecar_nodes: "3x5 _x115" },
+  HutchSidecarFailing: {
+    'hutch_sidecar_request_seconds_count{operation="read",outcome="ok"}': "0+9x120",
+    'hutch_sidecar_request_seconds_count{operation="read",outcome="failed"}': "0+1x120",
+  },
+  HutchSidecarSlow: {
+    'hutch_sidecar_request_seconds_bucket{operation="read",outcome="ok",le="0.1"}': "0x120",
+    'hutch_sidecar_request_seconds_bucket{operation="read",outcome="ok",le="4"}': "0+9x120",
+    'hutch_sidecar_request_seconds_bucket{operation="read",outcome="ok",le="+Inf"}': "0+9x120",
   },
 };
 
@@ -174,6 +185,9 @@ const CALM = {
   // Damage that is healed.
   hutch_store_quarantined_tables: "1x120",
   hutch_store_lost_ranges: "1x5 0x115",
+  // A sidecar that avoids one node.
+  'hutch_sidecar_node_up{node="n1",address="a"}': "0x120",
+  'hutch_sidecar_node_up{node="n2",address="b"}': "1x120",
 };
 
 const TARGET = 'job="kv",instance="a",dc="eu"';
@@ -228,6 +242,9 @@ testUnless(lacking("promtool"))(
   "promtool: each alert fires for its cause and for no other, the first time too, whatever labels targets have",
   async () => {
     const causes = Object.entries(CAUSES).map((cause) => trial(...cause));
+    causes.push(trial("HutchSidecarFailing", { 'hutch_sidecar_node_up{node="n1"}': "0x120" }));
+    const stopped = [{ series: 'up{job="hutch-sidecar"}', values: "0x120" }];
+    causes.push({ ...trial("HutchSidecarDown", {}), input_series: stopped });
     await expectPassed([trial("", CALM), ...causes], "1m");
     await expectPassed(BACKUP_CASES.map(backupTrial), sliced("1m", "5m"));
   },

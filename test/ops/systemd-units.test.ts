@@ -7,7 +7,8 @@ import { ROOT } from "../harness/pages.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 
 const read = (name: string): string => readFileSync(join(ROOT, "ops", "systemd", name), "utf8");
-const UNITS = ["hutch-backup.service", "hutch-points.service", "hutch-backup.timer"];
+const SERVICES = ["hutch-backup.service", "hutch-points.service", "hutch-sidecar@.service"];
+const UNITS = [...SERVICES, "hutch-backup.timer"];
 
 const values = (unit: string, key: string): string[] =>
   [...read(unit).matchAll(new RegExp(`^${key}=(.*)$`, "gm"))].flatMap(([, text]) =>
@@ -32,16 +33,17 @@ test("the template sets every variable that the service expands", () => {
 });
 
 testUnless(lacking("systemd-analyze"))(
-  "systemd accepts the units of the backup and rates the service as little exposed",
+  "systemd accepts the units of the backup and the sidecar, and rates the services as little exposed",
   () =>
     withDirectory(async (directory) => {
-      const files = UNITS.map((name) => join(directory, name));
+      const pathOf = (name: string): string => join(directory, name.replace("@", "@a"));
+      const files = UNITS.map(pathOf);
       // The program need not be installed on this machine.
       for (const name of UNITS)
-        writeFileSync(join(directory, name), read(name).replace("/usr/local/bin/hutch", "/bin/sh"));
+        writeFileSync(pathOf(name), read(name).replace("/usr/local/bin/hutch", "/bin/sh"));
       const verify = Bun.spawnSync(["systemd-analyze", "verify", "--man=no", ...files]);
       expect([verify.exitCode, verify.stderr.toString()]).toEqual([0, ""]);
-      const security = ["security", "--offline=true", "--threshold=20", ...files.slice(0, 2)];
+      const security = ["security", "--offline=true", "--threshold=20", ...SERVICES.map(pathOf)];
       expect(Bun.spawnSync(["systemd-analyze", ...security]).exitCode).toBe(0);
     }),
 );

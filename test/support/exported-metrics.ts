@@ -9,10 +9,12 @@ import { makeAuthority, makeCertificate } from "../../src/cli/cluster/certificat
 import { ClientSecurity } from "../../src/cli/console/client-security.ts";
 import { writeKeyFile } from "../../src/cli/console/key-file.ts";
 import { bindPeers } from "../../src/cli/serve/peer-ports.ts";
+import { sidecarPlatform } from "../../src/cli/sidecar/run-sidecar.ts";
 import type { Config } from "../../src/config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { startNode } from "../../src/node.ts";
 import { silentLogger as logger } from "../../src/ports/logger.ts";
+import { Sidecar } from "../../src/sidecar/sidecar.ts";
 import { freePort } from "../harness/free-port.ts";
 
 /** Calls `use` with the metrics of the node while it runs. */
@@ -25,6 +27,15 @@ export async function withExportedMetrics<T>(
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+/** The metrics of a sidecar that has had no request. */
+export function sidecarMetricsText(): Promise<string> {
+  const urls = ["http://127.0.0.1:9"];
+  const platform = sidecarPlatform(urls, "", logger);
+  const settings = { hosts: [], origins: [], slowRequestMs: 0, ringToken: () => "" };
+  const sidecar = new Sidecar({ ...settings, urls, platform, logger });
+  return sidecar.answerScrape(new Request("http://localhost/metrics")).text();
 }
 
 function configIn(directory: string): Config {

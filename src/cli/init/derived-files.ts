@@ -7,10 +7,11 @@ import { shellWord } from "../../base/text/shell-word.ts";
 import type { Deployment } from "./deployment.ts";
 import type { Machine } from "./machines.ts";
 import { OPERATOR, type Secrets } from "./secrets.ts";
-import { SYSTEMD_FILES } from "./systemd.generated.ts";
+import { SIDECAR_UNIT, SYSTEMD_FILES } from "./systemd.generated.ts";
 
 export const BACKUP_DIRECTORY = "/var/backups/hutch";
 export const BACKUP_FILE = "backup.env";
+export const SIDECAR_FILE: string = `${OPERATOR}/sidecar.env`;
 
 const OPTIONAL_SETTINGS = `# Removes a machine that stays down, and gives up the writes that only it holds.
 # Set it on all machines.
@@ -45,6 +46,8 @@ export function derivedFiles(
     const lines = Object.entries(variables).map(([name, v]) => `export ${name}=${shellWord(v)}\n`);
     files.set(`${OPERATOR}/${user}.env`, lines.join(""));
   }
+  files.set(SIDECAR_FILE, sidecarVariables(urlsOf(machines, port), tokens.sidecar, caPath));
+  files.set(`${OPERATOR}/hutch-sidecar@.service`, SIDECAR_UNIT);
   return files;
 }
 
@@ -112,7 +115,19 @@ HUTCH_CA=/etc/hutch/ca.pem
 `;
 }
 
-/** An edited `backup.env` with the addresses and the token of `current`. Without a token there, it keeps its own. */
+/** systemd and Docker read no `export`. */
+function sidecarVariables(urls: string, token: string, caPath: string): string {
+  return `# The settings of \`hutch sidecar\`. Its token finds the nodes, and reads no keys.
+HUTCH_URL=${urls}
+HUTCH_TOKEN=${token}
+HUTCH_CA=${shellWord(caPath)}
+#HUTCH_LISTEN=127.0.0.1:7001
+# An address for Prometheus, which serves nothing but /metrics.
+#HUTCH_METRICS_LISTEN=0.0.0.0:7201
+`;
+}
+
+/** An edited file with the addresses and the token of `current`. Without a token there, it keeps its own. */
 export function withCurrentAccess(edited: string, current: string): string {
   return edited.replace(
     /^(HUTCH_URL|HUTCH_TOKEN)=.*$/gm,

@@ -96,15 +96,15 @@ function printWarnings({ directory, after, issuer, hasNewAuthority, nowMs }: Ini
     );
 }
 
-function noteRevoked(directory: string, { id, roles, hasSuccessor }: RevokedToken): void {
+function noteRevoked(directory: string, { id, rights, hasSuccessor }: RevokedToken): void {
   const at = (name: string): string => shellWord(join(directory, OPERATOR, name));
   const [all, own] = [at("tokens.json"), at(`${id}.token`)];
   note(`hutch: warning: ${all} lacks the token in ${own}, so no file gets it`);
   if (hasSuccessor)
     return note(`Move the file of the new token "${id}" to ${own}, and run this command again.`);
   note("To replace it, run these commands, and then this one again:");
-  note(`  rm ${own}`);
-  note(`  ${program()} token create --id ${id} --role ${roles.join()} --file ${all} --out ${own}`);
+  note(`  rm -f ${own}`);
+  note(`  ${program()} token create --id ${id} ${rights} --file ${all} --out ${own}`);
 }
 
 /** New machines come first, because a change that restarts another one needs all replicas. */

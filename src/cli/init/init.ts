@@ -7,8 +7,8 @@
  *
  * Invariants: all options and certificates are checked before anything is written. An original secret
  * is never replaced (`secrets.ts`). A derived file is replaced only while it is as this command last
- * wrote it, so edits survive. In `backup.env`, which is meant to be edited, the addresses and the token
- * are kept current. Running the command again completes an interrupted run.
+ * wrote it, so edits survive. In `backup.env` and `sidecar.env`, which are meant to be edited, the
+ * addresses and the token are kept current. Running the command again completes an interrupted run.
  */
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
@@ -20,7 +20,7 @@ import type { Options } from "../console/option-values.ts";
 import { note } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
 import { type Deployment, readDeployment, writeDeployment } from "./deployment.ts";
-import { BACKUP_FILE, derivedFiles, withCurrentAccess } from "./derived-files.ts";
+import { BACKUP_FILE, derivedFiles, SIDECAR_FILE, withCurrentAccess } from "./derived-files.ts";
 import { changedDeployment, newDeployment } from "./init-options.ts";
 import { printOutcome } from "./init-report.ts";
 import { noteDroppedNames } from "./issuer.ts";
@@ -48,7 +48,8 @@ export function init(directory: string, options: Options): void {
       refuseFilled(join(directory, name), "choose another name for the machine");
   const hasNewAuthority = options["renewAuthority"] === true;
   const isRenewal = hasNewAuthority || options["renew"] === true;
-  const secrets = readSecrets(directory, nowMs, hasNewAuthority);
+  const isSidecarNew = after.written[SIDECAR_FILE] === undefined;
+  const secrets = readSecrets(directory, nowMs, hasNewAuthority, isSidecarNew);
   const { issuer } = secrets;
   const { hostNames, certifiedNames } = after;
   const certificates = after.machines.map(({ name, host }) => ({
@@ -58,6 +59,7 @@ export function init(directory: string, options: Options): void {
 
   // An interrupted run must find its new machines in the file, or it would refuse their folders.
   writeDeployment(path, after);
+  for (const [name, text] of secrets.issued) writeSecretFile(join(directory, OPERATOR, name), text);
   const caPath = resolve(directory, OPERATOR, "ca.pem");
   if (hasNewAuthority) writeSecretFile(caPath, issuer.certificatePem);
   const changed = new Set<string>();
@@ -120,7 +122,7 @@ function writeDerived(
     const path = join(directory, name);
     const found = existsSync(path) ? readTextFile(path) : undefined;
     const isEdited = found !== undefined && found !== text && digestOf(found) !== before[name];
-    if (isEdited && !name.endsWith(`/${BACKUP_FILE}`)) {
+    if (isEdited && !name.endsWith(`/${BACKUP_FILE}`) && name !== SIDECAR_FILE) {
       const lacks =
         digestOf(text) === before[name]
           ? ""

@@ -154,6 +154,7 @@ test("secrets are private, are not printed, and go only where they are needed", 
     Object.keys(all).filter((other) => other !== path && all[other]!.includes(all[path]!.trim()));
   expect(holders("operator/ca-key.pem")).toEqual([]);
   expect(holders("operator/operator.token")).toEqual(["operator/operator.env"]);
+  expect(holders("operator/sidecar.token")).toEqual(["operator/sidecar.env"]);
   expect(holders("operator/backup.token")).toEqual(["a/backup.env"]);
   expect(printed).not.toContain("hutch_");
 });
@@ -163,7 +164,9 @@ test("later runs change only what they are about", () => {
   expect(changedBy({ machines })).toEqual([]);
   expect(changedBy({ renew: true })).toEqual(["a/cert.pem", "b/cert.pem", "c/cert.pem"]);
   expect(changedBy({ add: "d=10.0.0.4" })).toEqual(
-    ["app.env", "cluster.json", "metrics.env", "operator.env"].map((name) => `operator/${name}`),
+    ["app.env", "cluster.json", "metrics.env", "operator.env", "sidecar.env"].map(
+      (name) => `operator/${name}`,
+    ),
   );
   expect(configOf("d").seeds).toEqual(configOf("a").seeds);
   expect(changedBy({ add: "d=10.0.0.4" })).toEqual([]);
@@ -355,6 +358,32 @@ test("a revoked token is named and not handed out, and its successor is", () => 
   expect(run({ replace: "a", add: "e=10.0.0.5" })).not.toContain("backup.token");
   expect(files()["b/backup.env"]).toContain(`HUTCH_TOKEN=${files()["operator/backup.token"]}`);
   expect(files()["b/backup.env"]).toContain(S3[1]);
+});
+
+const sidecarEntries = (): unknown[] =>
+  JSON.parse(files()["b/tokens.json"]!).tokens.filter(({ id }) => id === "sidecar");
+const CONFINED = [expect.objectContaining({ roles: ["read"], scopes: [{ bucket: "none" }] })];
+
+test("the settings of a sidecar have a confined token, and stay current when they are edited", () => {
+  run({ machines });
+  expect(sidecarEntries()).toEqual(CONFINED);
+  edit("operator/sidecar.env", "#HUTCH_METRICS", "HUTCH_METRICS");
+  run({ add: "d=10.0.0.4" });
+  expect(files()["operator/sidecar.env"]).toMatch(/^HUTCH_URL=.*10.0.0.4[^]*^HUTCH_METRICS/m);
+});
+
+test("a folder without a sidecar's token gets one, but not after its revocation", () => {
+  run({ machines });
+  revokeToken("sidecar", { file: at("operator/tokens.json") });
+  fs.rmSync(at("operator/sidecar.token"));
+  expect(run({})).toContain("token create --id sidecar --role read --bucket none");
+  expect(sidecarEntries()).toEqual([]);
+  // As a release without that token has left it.
+  fs.rmSync(at("operator/sidecar.env"));
+  edit("operator/cluster.json", "operator/sidecar.env", "operator/other");
+  expect(run({})).toContain("sh b/install.sh");
+  expect(sidecarEntries()).toEqual(CONFINED);
+  expect(files()["operator/sidecar.env"]).toContain(files()["operator/sidecar.token"]);
 });
 
 test("--found-again makes the machines founders, until the next removal", () => {
