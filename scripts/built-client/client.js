@@ -1107,7 +1107,6 @@ var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
 var REFRESH_SHARE = 0.75;
 var ENTRY_BYTES = 1024;
 var RECENT_BYTES_MIN = ENTRY_BYTES + RECENT_RESULT_BYTES_MAX;
-var LEVELS_MAX = 16;
 
 class Age {
   #clock;
@@ -1132,7 +1131,7 @@ class RecentReads {
   #sourceShare;
   #newMap;
   #entries;
-  #levels;
+  #madeCount = 0;
   #writtenMs = -Infinity;
   constructor(clock, sourceShare, newMap) {
     this.#newMap = newMap;
@@ -1141,13 +1140,13 @@ class RecentReads {
     this.#reset();
   }
   get isUsed() {
-    return this.#levels.length > 0;
+    return this.#madeCount > 0;
   }
   read(key, level, boundMs, timeoutMs, load) {
-    const name = `${level} ${key}`;
-    const entry = this.#entries.get(name) ?? this.#add(name, level);
+    const first = this.#entryAt(` ${key}`, level);
+    const entry = first.level === level ? first : this.#entryAt(`${first.number} ${level}`, level);
     const { recent, loading } = entry;
-    const loadAnew = () => this.#load(name, entry, boundMs, timeoutMs, load);
+    const loadAnew = () => this.#load(entry, boundMs, timeoutMs, load);
     const ageMs = recent?.age.ms ?? Infinity;
     if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
       if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
@@ -1160,6 +1159,11 @@ class RecentReads {
       return loadAnew();
     return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
   }
+  last(key, level) {
+    const first = this.#entries.get(` ${key}`);
+    const isOther = first !== undefined && first.level !== level;
+    return (isOther ? this.#entries.get(`${first.number} ${level}`) : first)?.recent;
+  }
   async readAlone(boundMs, load) {
     return (await load(this.#allowedMs(boundMs, this.#writtenMs))).result;
   }
@@ -1171,24 +1175,24 @@ class RecentReads {
     this.#writtenMs = this.#clock.monoMs();
     if (key === undefined)
       this.#reset();
-    for (const level of this.#levels)
-      this.#entries.delete(`${level} ${key}`);
+    else
+      this.#entries.delete(` ${key}`);
   }
   #reset() {
     this.#entries = this.#newMap();
-    this.#levels = [];
+    this.#madeCount = 0;
   }
-  #add(name, level) {
-    if (!this.#levels.includes(level)) {
-      if (this.#levels.length >= LEVELS_MAX)
-        this.#reset();
-      this.#levels.push(level);
-    }
-    const entry = { notBeforeMs: this.#writtenMs };
-    this.#entries.set(name, entry, ENTRY_BYTES);
+  #entryAt(name, level) {
+    const known = this.#entries.get(name);
+    if (known !== undefined)
+      return known;
+    const bytes = Math.max(ENTRY_BYTES, 2 * (name.length + level.length));
+    const entry = { number: this.#madeCount++, name, level, bytes, notBeforeMs: this.#writtenMs };
+    this.#entries.set(name, entry, Math.min(bytes, RECENT_BYTES_MIN));
     return entry;
   }
-  #load(name, entry, boundMs, timeoutMs, load) {
+  #load(entry, boundMs, timeoutMs, load) {
+    const { name } = entry;
     const allowedMs = this.#allowedMs(boundMs, entry.notBeforeMs);
     const age = new Age(this.#clock);
     age.add(allowedMs);
@@ -1197,9 +1201,9 @@ class RecentReads {
       age.add(addedMs - allowedMs);
       const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
       const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
-      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
+      if (isNewest && entry.bytes + bytes <= RECENT_BYTES_MIN && this.#entries.get(name) === entry) {
         entry.recent = loaded;
-        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
+        this.#entries.set(name, entry, entry.bytes + bytes);
       }
       return loaded;
     });
@@ -3696,7 +3700,8 @@ class Attempts {
     const init = requestInit(request, this.#headers(running, budgetMs));
     running.mayBeResent = !!platform.mayResend?.(BATCH_INIT);
     const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
-    const isBusy = isPlain && node.queues[call.isWrite ? "write" : "read"].runningCount > FEW;
+    const queue = node.queues[call.isWrite ? "write" : "read"];
+    const isBusy = isPlain && queue !== undefined && queue.runningCount > FEW;
     const { Authorization: token } = init.headers;
     if (isBusy && isCoalescing && node.takesBatches && this.mayShare(token, node)) {
       const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
@@ -4989,9 +4994,12 @@ class Transport {
       await this.#wait(running, lane);
     const kind = call.kind ?? outgoing?.kind ?? (call.isWrite ? "write" : "read");
     try {
-      for (;; ) {
+      for (let pauseMs = 0;; ) {
+        if (pauseMs > 0)
+          await sleep(platform, pauseMs, call.signal);
+        pauseMs = 0;
         const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
-        const queue = node.queues[kind] ??= new CallQueue;
+        const queue = queueOf(running, node, kind);
         const isWaiting = !queue.enter(this.#runningMax(kind), bodyBytes, this.#bytesMax);
         if (isWaiting)
           await this.#wait(running, queue, node);
@@ -5015,7 +5023,7 @@ class Transport {
           this.#endOutages(running, node);
           return answer;
         } catch (thrown) {
-          await this.#afterFailure(running, node, queue, thrown);
+          pauseMs = await this.#afterFailure(running, node, queue, thrown);
         } finally {
           if (outgoing)
             queue.bodies.delete(outgoing);
@@ -5056,7 +5064,7 @@ class Transport {
     const movedMs = () => {
       if (outgoing && node?.health.state !== "down")
         return platform.nowMs();
-      return hasFixedDeadline ? -Infinity : node ? queue.movedMs : this.#movedMs;
+      return hasFixedDeadline || running.pausedFor ? -Infinity : node ? queue.movedMs : this.#movedMs;
     };
     const limitMs = Math.min(running.deadlineMs - clock.spentMs, timeoutMs);
     const idleMs = clock.idleTime(movedMs);
@@ -5124,7 +5132,9 @@ class Transport {
       random: platform.random()
     };
     const next = nextAttempt(failure, state, this.options);
-    if (!next || next.countsAs === "budgeted-retry" && !this.#budget.take(nowMs))
+    const isLimited = error.status === 429;
+    const isAllowed = (isLimited ? call.tenant?.takeLimitedRetry(error.retryAfterMs) : undefined) ?? (next?.countsAs !== "budgeted-retry" || this.#budget.take(nowMs));
+    if (!next || !isAllowed)
       throw finalError(running, error);
     running.failedCount++;
     if (next.countsAs === "overload")
@@ -5137,9 +5147,19 @@ class Transport {
     }
     if (running.isUncertain)
       running.request.onUncertain?.(error);
-    if (next.pauseMs > 0)
-      await sleep(platform, next.pauseMs, call.signal);
-    clock.spentMs += next.pauseMs;
+    return this.#pause(running, next.pauseMs, isLimited || failure.kind === "overloaded");
+  }
+  async #pause(running, pauseMs, isRefused) {
+    const { call, clock, pausedFor } = running;
+    if (pauseMs === 0)
+      return 0;
+    clock.spentMs += pauseMs;
+    if (call.tenant)
+      running.pausedFor = isRefused ? "refusal" : "failure";
+    if (running.pausedFor !== pausedFor)
+      return pauseMs;
+    await sleep(this.options.platform, pauseMs, call.signal);
+    return 0;
   }
   async #expectRecognised(running, error) {
     const { request, call, clock, deadlineMs } = running;
@@ -5192,6 +5212,7 @@ function runningOf(request, call, options) {
     waitCount: 0,
     outageSinceMs: -Infinity,
     deadlineMs: outgoing ? Infinity : timeoutMs - (call.turn?.spentMs ?? 0),
+    pausedFor: "",
     tried: [],
     failures: [],
     remedy: "",
@@ -5202,6 +5223,11 @@ function runningOf(request, call, options) {
     isUncertain: !!request.mayHaveRun,
     sentMs: request.sentMs ?? Infinity
   };
+}
+function queueOf({ call, pausedFor }, node, kind) {
+  if (pausedFor)
+    return node.queues[`${kind} after ${pausedFor}`] ??= new CallQueue;
+  return (call.tenant?.queuesAt(node) ?? node.queues)[kind] ??= new CallQueue;
 }
 function longBytesOf({ body = "" }) {
   if (isOutgoing(body) || 3 * body.length <= SHORT_BODY_BYTES)

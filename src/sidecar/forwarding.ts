@@ -26,6 +26,7 @@ import {
 } from "./effects.ts";
 import type { Incoming } from "./incoming.ts";
 import type { CallersRequest, Nodes } from "./nodes.ts";
+import type { Tenant } from "./tenants.ts";
 import type { TimedInit } from "./timing.ts";
 
 /** Bun repeats these methods by itself when a kept connection breaks. */
@@ -36,6 +37,7 @@ const TIMEOUT_MS_MAX = 60_000;
 export class Forwarding {
   readonly #nodes: Nodes;
   readonly #incoming: Incoming;
+  readonly #tenant: Tenant;
   readonly #effect: Effect;
   readonly #body: WireRequest["body"];
   readonly #bucket: string | undefined;
@@ -44,10 +46,17 @@ export class Forwarding {
   /** The last problem that was a response, and the error that stands for it. */
   #refusal: readonly [NodeAnswer, RequestError] | undefined;
 
-  constructor(nodes: Nodes, incoming: Incoming, effect: Effect, body?: WireRequest["body"]) {
+  constructor(
+    nodes: Nodes,
+    incoming: Incoming,
+    tenant: Tenant,
+    effect: Effect,
+    body?: WireRequest["body"],
+  ) {
     const takesKey = effect === "overwrite" || effect === "change";
     this.#nodes = nodes;
     this.#incoming = incoming;
+    this.#tenant = tenant;
     this.#effect = effect;
     this.#body = body;
     this.#bucket = takesKey ? bucketOf(incoming) : undefined;
@@ -93,6 +102,7 @@ export class Forwarding {
       owners: named ? nodes.ownersOf(named, isWrite) : namedNodeOf(incoming),
       timeoutMs: this.#timeoutMs(headers),
       signal: incoming.signal,
+      tenant: this.#tenant,
       isSmall: named !== undefined && !isOutgoing(body),
       mayMove:
         effect === "touch" ||
@@ -119,6 +129,7 @@ export class Forwarding {
   /** Throws the problems that another attempt may overcome, and those that must not hide an unknown outcome. */
   #read(response: Response): NodeAnswer | Promise<NodeAnswer> {
     const { status, headers } = response;
+    this.#tenant.noteResponse(status, this.#effect === "read" && !!this.#incoming.named);
     if (this.#bucket !== undefined) this.#nodes.transport.recognition.note(this.#bucket, headers);
     const isPassing = status >= 500 || status === 408 || status === 429;
     if (isPassing || (this.#isUncertain && status >= 400)) return this.#refuse(response);
@@ -133,12 +144,11 @@ export class Forwarding {
     const answer = await answerOf(response, "POST");
     const isLong = answer.body instanceof ReadableStream;
     if (isLong && operationsOf(this.#body)?.every(({ op }) => op === "get")) return answer;
-    const body = isLong ? await response.bytes() : (answer.body as Uint8Array); // HTTP 200 has one
     const operations = isUncertain ? operationsOf(this.#body) : undefined;
     const mayBeApplied = (index: number): boolean =>
       isUncertain && operations?.[index]?.op !== "get";
     const retry = this.#hasOwnKey ? "no" : "safe-with-idempotency-key";
-    return { ...answer, body: withUnknownOutcomes(body, mayBeApplied, retry) };
+    return withUnknownOutcomes(answer, mayBeApplied, retry);
   }
 
   async #refuse(response: Response): Promise<NodeAnswer> {

@@ -88,7 +88,7 @@ export class Incoming extends RequestContext {
   requireAllowed(): void {}
 }
 
-function namedKeyOf(path: string): NamedKey | undefined {
+export function namedKeyOf(path: string): NamedKey | undefined {
   const match = KEY_PATH.exec(path);
   if (match === null) return undefined;
   const [bucket, raw] = [decoded(match[3]!), match[4]!]; // both groups are mandatory

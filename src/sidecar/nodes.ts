@@ -29,6 +29,8 @@ export interface SidecarPlatform extends Platform {
   /** As `send`, but it neither asks for a content encoding nor undoes one. */
   readonly sendEncoded: Send;
   readonly wallMs: () => number;
+  /** The limit on open files. */
+  readonly descriptorsMax: number;
 }
 
 export interface NodesOptions {

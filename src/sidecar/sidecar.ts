@@ -8,6 +8,7 @@
  */
 import { HutchError, messageOf } from "../base/errors.ts";
 import { TIMEOUT_MS_DEFAULT } from "../client/transport/transport.ts";
+import type { WireRequest } from "../client/wire/wire.ts";
 import { Cors } from "../http/gate/cors.ts";
 import { Guard } from "../http/gate/guard.ts";
 import type { HttpServer } from "../http/request/request-context.ts";
@@ -20,9 +21,12 @@ import { Forwarding, namedNodeOf } from "./forwarding.ts";
 import { HotKeys } from "./hot-keys.ts";
 import { Incoming } from "./incoming.ts";
 import { Nodes, type NodesOptions } from "./nodes.ts";
+import { Outage } from "./outage.ts";
 import { RequestTimes, type TimesOptions } from "./request-times.ts";
 import { SidecarMetrics } from "./sidecar-metrics.ts";
 import { Streams } from "./streams.ts";
+import type { Tenant } from "./tenants.ts";
+import { type Outcome, type Written, mayHaveWritten, writtenBy } from "./written-keys.ts";
 
 export interface SidecarOptions extends NodesOptions, TimesOptions {
   /** The names that callers may use, besides the loopback ones. */
@@ -41,7 +45,7 @@ export class Sidecar {
   readonly #nodes: Nodes;
   readonly #hotKeys: HotKeys;
   readonly #streams = new Streams();
-  readonly #admission = new Admission(this.#streams);
+  readonly #admission: Admission;
   readonly #metrics: SidecarMetrics;
   readonly #times: RequestTimes;
   readonly #stopping = new AbortController();
@@ -53,16 +57,18 @@ export class Sidecar {
     this.#guard = new Guard(hosts, origins);
     this.#cors = origins.length > 0 ? new Cors(origins) : undefined;
     this.#nodes = nodes;
-    this.#hotKeys = new HotKeys(platform, async (incoming, allowedMs) => {
-      this.#admission.enter(incoming);
+    this.#admission = new Admission(options);
+    const [tenants, outage] = [this.#admission.tenants, new Outage(nodes, platform)];
+    this.#hotKeys = new HotKeys(platform, tenants, outage, async (incoming, allowedMs) => {
+      const tenant = this.#admission.enter(incoming);
       try {
-        return await new Forwarding(this.#nodes, incoming, "read").run(allowedMs);
+        return await new Forwarding(this.#nodes, incoming, tenant, "read").run(allowedMs);
       } finally {
-        this.#admission.leave();
+        this.#admission.leave(incoming, tenant);
       }
     });
     this.#metrics = new SidecarMetrics(nodes, {
-      requests: () => this.#admission.requestCount,
+      requests: () => this.#admission.held.requests,
       streams: () => this.#streams.count,
       hotHits: () => this.#hotKeys.hitCount,
     });
@@ -160,47 +166,67 @@ export class Sidecar {
     }
   }
 
-  /** @throws HutchError `overloaded` */
+  /** @throws HutchError `overloaded`, `rate-limited` */
   #forward(incoming: Incoming): Promise<Response> {
     const [effect, bytes] = [effectOf(incoming), keptBytesOf(incoming)];
-    this.#admission.enter(incoming, bytes);
-    return this.#exchange(incoming, effect, bytes);
+    return this.#exchange(incoming, this.#admission.enter(incoming, bytes), effect, bytes);
   }
 
-  async #exchange(incoming: Incoming, effect: Effect, bytes: number): Promise<Response> {
+  async #exchange(
+    incoming: Incoming,
+    tenant: Tenant,
+    effect: Effect,
+    bytes: number,
+  ): Promise<Response> {
+    let [body, outcome]: [WireRequest["body"], Outcome] = [undefined, { status: 499 }];
+    let written: Written | undefined;
+    const dropWritten = (): void =>
+      this.#hotKeys.written(() => (written ??= writtenBy(incoming, body, outcome)));
     try {
-      const body =
+      body =
         bytes === 0
           ? undefined
           : await bodyOf(incoming, this.#nodes.transport.options.platform, effect !== "other");
-      const answer = await new Forwarding(this.#nodes, incoming, effect, body).run();
+      const answer = await new Forwarding(this.#nodes, incoming, tenant, effect, body).run();
+      outcome = answer;
       // The caller must not send its next request on a connection that is about to end.
       if (this.#stopping.signal.aborted) answer.headers.set("Connection", "close");
-      return responseOf(
-        answer.body instanceof ReadableStream ? this.#streamed(incoming, effect, answer) : answer,
-      );
+      if (!(answer.body instanceof ReadableStream)) return responseOf(answer);
+      const onMove = effect === "other" ? dropWritten : undefined;
+      return responseOf(this.#streamed(incoming, tenant, answer, onMove));
     } catch (thrown) {
-      return this.#problem(incoming, thrown);
+      const problem = this.#problem(incoming, thrown);
+      outcome = { status: problem.status };
+      return problem;
     } finally {
-      this.#admission.leave();
-      this.#admission.release(bytes);
-      if (effect !== "read") this.#hotKeys.written(incoming.named?.place);
+      this.#admission.leave(incoming, tenant);
+      this.#admission.release(tenant, bytes);
+      if (mayHaveWritten(incoming, effect)) dropWritten();
       if (effect === "other" && CHANGES_BUCKET.test(incoming.path))
         this.#nodes.transport.recognition.clear();
     }
   }
 
-  /** A node may still be writing while it streams its results. */
-  #streamed(incoming: Incoming, effect: Effect, answer: NodeAnswer): NodeAnswer {
+  /** @param onMove for a node that may still be writing while it streams its results */
+  #streamed(
+    incoming: Incoming,
+    tenant: Tenant,
+    answer: NodeAnswer,
+    onMove?: () => void,
+  ): NodeAnswer {
     const isEndless =
       incoming.path.startsWith("/v1/watch/") ||
       (!incoming.named && answer.headers.get("Content-Type") === "text/event-stream");
-    const onMove =
-      effect === "read" || isEndless
-        ? undefined
-        : (): void => this.#hotKeys.written(incoming.named?.place);
+    const onEnd = this.#admission.openStream(incoming, tenant);
     const source = answer.body as ReadableStream<Uint8Array>; // the caller has checked it
-    return { ...answer, body: this.#streams.pass(incoming, source, isEndless, onMove) };
+    const body = this.#streams.pass(
+      incoming,
+      source,
+      isEndless,
+      onEnd,
+      isEndless ? undefined : onMove,
+    );
+    return { ...answer, body };
   }
 
   #problem(incoming: Incoming, thrown: unknown): Response {

@@ -15,11 +15,15 @@ export class Streams {
   readonly #endless = new Set<() => void>();
   #isStopping = false;
 
-  /** @param onMove is called before each piece is passed on, and at the end */
+  /**
+   * @param onEnd is called once, however the stream ends
+   * @param onMove is called before each piece is passed on, and at the end
+   */
   pass(
     incoming: Incoming,
     source: ReadableStream<Uint8Array>,
     isEndless: boolean,
+    onEnd: () => void,
     onMove?: () => void,
   ): ReadableStream<Uint8Array> {
     const reader = source.getReader();
@@ -29,6 +33,7 @@ export class Streams {
       if (!isOpen) return;
       isOpen = false;
       this.count--;
+      onEnd();
       this.#endless.delete(abort);
       stopListening();
       onMove?.();

@@ -56,8 +56,8 @@ export const STALENESS: readonly PlantedBug[] = [
     "load-outlives-a-write",
     "A read that was in flight during a write fills the cache afterwards.",
     RECENT,
-    " && this.#entries.get(name) === entry",
-    "",
+    "this.#entries.get(name) === entry",
+    "true",
   ),
   bug(
     "own-write-at-another-node",

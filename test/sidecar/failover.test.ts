@@ -173,7 +173,7 @@ describe("after an unknown outcome", () => {
     const text = await (
       await startSidecar(cluster.urls).call("/v1/batch", { method: "POST", body })
     ).text();
-    expect(text).toEndWith(`,${refused},${read}]}\n`);
+    expect(text).toEndWith(`,${refused},${read}]}`);
     expect(JSON.parse(text).results[0]).toMatchObject({
       status: 504,
       problem: { code: "write-indeterminate", retry: "no" },

@@ -1,7 +1,8 @@
 /** The reads that a sidecar serves from memory, and to whom. */
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { RECENT_BYTES_MAX } from "../../src/base/collections/recent-reads.ts";
-import { WHOLE_ANSWER_BYTES_MAX } from "../../src/sidecar/limits.ts";
+import { BATCH_TYPE } from "../../src/base/encoding/batch-groups.ts";
+import { HOT_MS_MAX, PREFIXES_MAX, WHOLE_ANSWER_BYTES_MAX } from "../../src/sidecar/limits.ts";
 import { MockCluster, NEVER, soon, startSidecar, stopAfterEach } from "./mocks.ts";
 
 stopAfterEach();
@@ -101,24 +102,191 @@ test("a revoked token gets nothing after 5 s, and a refusal is not kept", async 
   expect((await get()).status).toBe(200);
 });
 
-test.each([
-  ["PUT", KEY, false],
-  ["DELETE", "/v1/kv64/b/aw", false],
-  ["PATCH", "/v1/kv/%62/%6b?ttl=5", false],
-  ["POST", "/v1/touch64/b/aw", false],
-  ["POST", "/v1/batch", true],
-  ["GET", "/redis/b/del/k", true],
-  ["PUT", "/unstorage/b/k", true],
-  ["POST", "/v1/import/b", true],
-  ["DELETE", "/v1/buckets/b", true],
-])("%s %s drops the key for all tokens; other keys too: %p", async (method, target, dropsAll) => {
+test("any number of tokens keep their results, and one write drops them all", async () => {
   const { cluster, side, read } = start();
-  const before = [await read(), await read(ALICE, `${KEY}2`)];
-  await side.call(target, { method, headers: { Authorization: "Bearer bob" } });
-  expect(await read()).not.toBe(before[0]);
+  const readAll = (): Promise<string[]> =>
+    Promise.all(Array.from({ length: 40 }, (_, at) => read({ Authorization: `Bearer t${at}` })));
+  const before = await readAll();
+  expect([await readAll(), cluster.seen.length]).toEqual([before, 40]);
+  await side.call(KEY, { method: "DELETE" });
+  expect((await readAll()).filter((text) => before.includes(text))).toEqual([]);
+});
+
+const PLACES = ["b/k", "b/k/2", "b/x", "c/k"];
+const [NONE, ONE, PREFIX, BUCKET, ALL] = [0, 1, 2, 3, 4];
+const batch = (...ops: object[]) => ({ body: JSON.stringify({ ops }) });
+const items = (...heads: [method: string, path: string][]) => ({
+  body: `${JSON.stringify(heads.map(([method, path]) => ({ method, path, bytes: 0 })))}\n`,
+  headers: { "Content-Type": BATCH_TYPE },
+});
+const job = (state: string) => ({ id: "1.n1", bucket: "b", prefix: "k", state });
+const GET_OTHER = { op: "get", bucket: "c", key: "k" };
+
+interface Exchange {
+  readonly body?: string;
+  readonly headers?: Record<string, string>;
+  readonly status?: number;
+  readonly report?: object;
+}
+
+test.each<[string, number, Exchange]>([
+  [`PUT ${KEY}`, ONE, {}],
+  [`PUT ${KEY}`, ONE, { status: 412 }],
+  [`PUT ${KEY}`, NONE, { status: 403 }],
+  ["DELETE /v1/kv64/b/aw", ONE, {}],
+  ["PATCH /v1/kv/%62/%6b?ttl=5", ONE, {}],
+  ["POST /v1/touch64/b/aw", ONE, {}],
+  ["POST /v1/kv/b", NONE, {}],
+  ["POST /v1/kv/b", BUCKET, { headers: { "Idempotency-Key": "new" } }],
+  ["POST /v1/batch", NONE, batch(GET_OTHER)],
+  ["POST /v1/batch", ONE, batch(GET_OTHER, { op: "put", bucket: "b", key: "k" })],
+  ["POST /v1/batch", ONE, batch({ op: "delete", bucket: "b", key: null, keyB64: "aw==" })],
+  ["POST /v1/batch", ALL, { body: "compressed" }],
+  ["POST /v1/batch", NONE, { body: "compressed", status: 401 }],
+  ["POST /v1/batch", ONE, items(["GET", "/v1/kv/c/k"], ["PUT", KEY])],
+  ["POST /v1/batch", ALL, items(["PUT", "/v1/kv/c/../b/k"])],
+  ["GET /redis/b/del/k", BUCKET, {}],
+  ["PUT /unstorage/b/k", ONE, {}],
+  ["DELETE /unstorage/b/:", BUCKET, {}],
+  ["POST /v1/import/b", BUCKET, {}],
+  ["POST /v1/import/b", BUCKET, { status: 401 }],
+  ["POST /v1/restore/b", BUCKET, {}],
+  ["DELETE /v1/buckets/b", BUCKET, {}],
+  ["POST /v1/deletions/b?prefix=k", PREFIX, { status: 202, report: job("running") }],
+  ["POST /v1/deletions/b?all=1", BUCKET, { status: 202, report: job("running") }],
+  ["POST /v1/deletions/b?prefix=k&dry-run=1", NONE, {}],
+  ["GET /v1/deletions/b/1.n1", NONE, { report: job("running") }],
+  ["GET /v1/deletions/b/1.n1", PREFIX, { report: job("done") }],
+  ["GET /v1/deletions/b", PREFIX, { report: { deletions: [job("waiting")] } }],
+  ["DELETE /v1/deletions/b/1.n1", PREFIX, { report: job("cancelled") }],
+  ["POST /v1/backup/b", NONE, {}],
+  ["POST /v1/unknown", ALL, {}],
+  ["POST /v1/unknown", NONE, { status: 404 }],
+])("%s drops %i of four keys for all tokens: %j", async (line, count, exchange) => {
+  const { cluster, side, read } = start();
+  const [[method, target], answer] = [line.split(" ") as [string, string], cluster.handler];
+  const { body, headers, status = 200, report = {} } = exchange;
+  cluster.handler = (seen, node) =>
+    answer(seen, node) ?? node.respond(JSON.stringify(report), status);
+  const readAll = () => Promise.all(PLACES.map((place) => read(ALICE, `/v1/kv/${place}`)));
+  const before = await readAll();
+  await side.call(target, { method, body, headers: { Authorization: "Bearer bob", ...headers } });
+  const after = await readAll();
+  expect(PLACES.filter((_, at) => after[at] !== before[at])).toEqual(PLACES.slice(0, count));
   // The node's own memory must not be older than the write either.
-  expect(parseInt(cluster.seen.at(-1)!.headers["x-max-staleness"]!)).toBeLessThan(5000);
-  expect((await read(ALICE, `${KEY}2`)) !== before[1]).toBe(dropsAll);
+  for (const seen of cluster.seen.slice(PLACES.length + 1))
+    expect(parseInt(seen.headers["x-max-staleness"]!)).toBeLessThan(5000);
+});
+
+test("a request without a token that is refused drops nothing", async () => {
+  const { cluster, side, read } = start();
+  const answer = cluster.handler;
+  cluster.handler = (seen, node) =>
+    answer(seen, node) ?? node.problem(401, "unauthenticated", "no");
+  const before = await read();
+  for (const target of ["/v1/import/b", "/redis/b", "/v1/batch"])
+    await side.call(target, { method: "POST" });
+  expect(await read()).toBe(before);
+});
+
+test("no number of deletions by prefix brings a dropped result back", async () => {
+  const { cluster, side, read } = start();
+  const answer = cluster.handler;
+  cluster.handler = (seen, node) => answer(seen, node) ?? node.respond("{}", 202);
+  await read();
+  await side.call("/v1/deletions/b?prefix=k", { method: "POST" });
+  for (let at = 0; at <= PREFIXES_MAX; at++) {
+    await side.call(`/v1/deletions/b?prefix=other${at}/`, { method: "POST" });
+    expect(await read()).not.toBe("Bearer alice 1");
+  }
+});
+
+describe("in an outage", () => {
+  const HOUR = { ...ALICE, "X-Max-Staleness": "1h" };
+  const [SHORT, MINUTE_MS] = [{ ...HOUR, "X-Timeout": "20ms" }, 60_000];
+
+  /** The key was read a minute ago. */
+  async function startAged(headers?: Record<string, string>) {
+    const started = start(headers);
+    await started.read(HOUR);
+    started.side.skip(MINUTE_MS);
+    return started;
+  }
+
+  test("a result is served with its age, to its token, up to the caller's bound", async () => {
+    const { cluster, side, get } = await startAged();
+    cluster.nodes[0]!.kill();
+    const response = await get(HOUR);
+    expect(await response.text()).toBe("Bearer alice 1");
+    expect(parseInt(response.headers.get("X-Age")!)).toBeWithin(MINUTE_MS, 2 * MINUTE_MS);
+    side.skip(30 * MINUTE_MS);
+    expect((await get(HOUR)).status).toBe(200);
+    for (const other of [{ Authorization: "Bearer bob" }, { "X-Max-Staleness": "30m" }])
+      expect((await get({ ...SHORT, ...other })).ok).toBeFalse();
+  });
+
+  test("a proxy's failures do not replace it, and a node that is back ends it", async () => {
+    const { cluster, get, read } = await startAged();
+    const answer = cluster.answer;
+    cluster.answer = async () => new Response(null, { status: 502 });
+    expect([await read(HOUR), await read(HOUR)]).toEqual(["Bearer alice 1", "Bearer alice 1"]);
+    cluster.answer = answer;
+    cluster.handler = (_, node) => node.problem(401, "unauthenticated", "no");
+    await soon("the refusal", async () => (await get(HOUR)).status === 401);
+  });
+
+  test("a read does not wait for nodes that hang", async () => {
+    const { cluster, read } = await startAged();
+    cluster.answer = () => NEVER;
+    expect(await read({ ...HOUR, "X-Timeout": "10m" })).toBe("Bearer alice 1");
+  });
+
+  test.each<[string, (started: ReturnType<typeof start>) => unknown]>([
+    ["its expiry", ({ side }) => side.skip(MINUTE_MS)],
+    ["a write", ({ side }) => side.call(KEY, { method: "DELETE" })],
+    ["a deletion of its bucket", ({ side }) => side.call("/v1/buckets/b", { method: "DELETE" })],
+    ...[401, 403].map((status): [string, (started: ReturnType<typeof start>) => unknown] => [
+      `HTTP ${status} for another key`,
+      ({ cluster, side }) => {
+        cluster.handler = (_, node) => node.problem(status, "forbidden", "no");
+        return side.call(`${KEY}2`, { headers: ALICE });
+      },
+    ]),
+  ])("a result is not served after %s", async (_, act) => {
+    const started = await startAged({ "X-Expires-In": "100s" });
+    const { cluster, side, get } = started;
+    const answer = cluster.handler;
+    await act(started);
+    cluster.handler = answer;
+    const getOther = () => get({ ...HOUR, Authorization: "Bearer bob" }, "/v1/kv/c/k");
+    await getOther();
+    side.skip(HOT_MS_MAX);
+    cluster.nodes[0]!.kill();
+    expect([(await getOther()).ok, (await get(SHORT)).ok]).toEqual([true, false]);
+  });
+
+  test("a read that fails beside a ready node is none, so a short timeout keeps no token alive", async () => {
+    const { cluster, get } = await startAged();
+    cluster.handler = () => NEVER;
+    for (const timeout of ["1ms", "1ms", "400ms"])
+      expect((await get({ ...HOUR, "X-Timeout": timeout })).status).toBe(504);
+  });
+});
+
+test("long headers count against the memory", async () => {
+  const { cluster, side } = start();
+  const LONG = 15_000;
+  const count = Math.ceil(RECENT_BYTES_MAX / LONG);
+  const read = async (at: number): Promise<unknown> => {
+    const headers = { "X-Max-Staleness": "1m", Accept: "*".repeat(LONG) };
+    return side.sidecar.answer(new Request(`http://localhost${KEY}${at}`, { headers }));
+  };
+  cluster.handler = (_, node) => node.respond("v", 200, { "X-Age": "0ms" });
+  for (let at = 0; at < count; at++) await read(at);
+  await read(count - 1);
+  expect(await side.metric("hot_hits_total")).toBe(1);
+  await read(0);
+  expect(await side.metric("hot_hits_total")).toBe(1);
 });
 
 test("a write whose results are streamed drops everything with each of them", async () => {

@@ -18,7 +18,7 @@ import { REWRITING_BYTES_MAX, SLOTLESS_REWRITES_MAX } from "../../../src/quorum/
 import * as lease from "../../../src/client/operations/lease.ts";
 import * as sidecar from "../../../src/sidecar/limits.ts";
 import { UPLOAD_SILENT_MS } from "../../../src/client/operations/upload.ts";
-import { LEVELS_MAX, RECENT_BYTES_MAX } from "../../../src/base/collections/recent-reads.ts";
+import { RECENT_BYTES_MAX } from "../../../src/base/collections/recent-reads.ts";
 import { JOBS_MAX } from "../../../src/cluster/interface/admin/admin-jobs.ts";
 import { SURVEYED_PER_SECOND_MAX } from "../../../src/cluster/interface/admin/paced-survey.ts";
 import { INLINE_DESCRIPTORS_MAX, RECOUNT_MS } from "../../../src/bun/meters/descriptor-counts.ts";
@@ -224,13 +224,16 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   Sidecar: [
     ["requests that wait for nodes", count(sidecar.REQUESTS_MAX), OVERLOADED],
-    ["open watches and other streamed responses", count(sidecar.STREAMS_MAX), `${OVERLOADED}, except for single keys`],
+    ["watches and subscriptions", `${count(sidecar.WATCHES_MAX)}, and at most one for every ${sidecar.DESCRIPTORS_PER_WATCH} file descriptors`, OVERLOADED],
+    ["other streamed responses, such as the long results of batches", `${count(sidecar.STREAMS_MAX)}, and at most half as many as watches`, `${OVERLOADED}, except for single keys and watches`],
     ["request bodies that are kept for a retry", size(sidecar.KEPT_BYTES_MAX), OVERLOADED],
-    ["one such body", size(sidecar.BODY_BYTES_MAX), `it is streamed, and not repeated once that much was sent; its timeout is at least ${duration(UPLOAD_SILENT_MS)} of silence`],
-    ["memory for hot keys", size(RECENT_BYTES_MAX), "unused ones are evicted"],
+    [`reserve beyond each of these four, for tokens that hold less than 1/${1 / sidecar.QUIET_SHARE} of it`, `${100 * sidecar.RESERVE_SHARE} %`, OVERLOADED],
+    ["waiting requests of a token, from an HTTP 429 until its `Retry-After`", count(sidecar.LIMITED_REQUESTS_MAX), "HTTP 429 `rate-limited`, without a retry"],
+    ["one request body", size(sidecar.BODY_BYTES_MAX), `it is streamed, and not repeated once that much was sent; its timeout is at least ${duration(UPLOAD_SILENT_MS)} of silence`],
+    ["memory for hot keys, with their tokens and headers", size(RECENT_BYTES_MAX), "unused ones are evicted"],
     ["value of a hot key", size(sidecar.WHOLE_ANSWER_BYTES_MAX), "each read goes to a node"],
-    ["time for which a hot key is served without a node", duration(sidecar.HOT_MS_MAX), "it is read again, and its token checked"],
-    ["combinations of token, level and representation among hot keys", count(LEVELS_MAX), "the memory is cleared"],
+    ["time for which a hot key is served without a node", duration(sidecar.HOT_MS_MAX), "it is read again, and its token checked, unless [no node is ready](sidecar.md#hot-keys)"],
+    ["deletions by prefix that the hot keys of a bucket are checked against", count(sidecar.PREFIXES_MAX), "the bucket's hot keys are dropped"],
   ],
   "Client libraries": [
     ["value after decompression", size(DECODED_BYTES_MAX), "`ValueError`"],

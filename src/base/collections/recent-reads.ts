@@ -10,6 +10,9 @@
  *   together with its load in flight, which then fills an entry that no read finds.
  * - A result is not returned after its `lifeMs`.
  *
+ * The first entry of a key is stored under that key, and those of its other levels under the first one's number. So a
+ * write drops any number of levels in one step, and the map evicts the entries that no read finds any more.
+ *
  * The map of the entries evicts them at its size. `RECENT_BYTES_MAX` holds at most `RECENT_ENTRIES_MAX` of them.
  */
 
@@ -22,12 +25,10 @@ export const RECENT_RESULT_BYTES_MAX: number = 1024 * 1024;
  * loads a key every 9/16 of the application's bound: less than twice in a period.
  */
 export const REFRESH_SHARE: number = 0.75;
-/** The approximate size of an entry with its name and headers. */
+/** The approximate size of an entry with its headers and a short name. */
 const ENTRY_BYTES = 1024;
 /** The size of a map into which every result fits. */
 export const RECENT_BYTES_MIN: number = ENTRY_BYTES + RECENT_RESULT_BYTES_MAX;
-/** A write drops one entry for each level in use. One more level than this clears the cache. */
-export const LEVELS_MAX: number = 16;
 
 export interface EvictingMap<Value> {
   get(key: string): Value | undefined;
@@ -84,6 +85,12 @@ export interface Recent<Result> {
 }
 
 interface Entry<Result> {
+  readonly number: number;
+  /** Its key in the map. */
+  readonly name: string;
+  readonly level: string;
+  /** Without its result. */
+  readonly bytes: number;
   /** The monotonic time of the last write before the entry was made. */
   readonly notBeforeMs: number;
   recent?: Recent<Result>;
@@ -102,7 +109,8 @@ export class RecentReads<Result> {
   readonly #sourceShare: number;
   readonly #newMap: () => EvictingMap<Entry<Result>>;
   #entries!: EvictingMap<Entry<Result>>;
-  #levels!: string[];
+  /** The entries that were made since the cache was last cleared. */
+  #madeCount = 0;
   #writtenMs = -Infinity;
 
   /** @param sourceShare the share of a bound that is passed on to a source with a cache of its own */
@@ -115,7 +123,7 @@ export class RecentReads<Result> {
 
   /** Whether a read has used the cache since it was last cleared. */
   get isUsed(): boolean {
-    return this.#levels.length > 0;
+    return this.#madeCount > 0;
   }
 
   /**
@@ -131,11 +139,10 @@ export class RecentReads<Result> {
     timeoutMs: number | undefined,
     load: Load<Result>,
   ): Recent<Result> | Promise<Recent<Result>> {
-    const name = `${level} ${key}`;
-    const entry = this.#entries.get(name) ?? this.#add(name, level);
+    const first = this.#entryAt(` ${key}`, level);
+    const entry = first.level === level ? first : this.#entryAt(`${first.number} ${level}`, level);
     const { recent, loading } = entry;
-    const loadAnew = (): Promise<Recent<Result>> =>
-      this.#load(name, entry, boundMs, timeoutMs, load);
+    const loadAnew = (): Promise<Recent<Result>> => this.#load(entry, boundMs, timeoutMs, load);
     const ageMs = recent?.age.ms ?? Infinity;
     if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
       if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
@@ -149,6 +156,13 @@ export class RecentReads<Result> {
     return loading.recent.then((joined) =>
       joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew(),
     );
+  }
+
+  /** The newest result since the last write, whatever its age and its `lifeMs`. */
+  last(key: string, level: string): Recent<Result> | undefined {
+    const first = this.#entries.get(` ${key}`);
+    const isOther = first !== undefined && first.level !== level;
+    return (isOther ? this.#entries.get(`${first.number} ${level}`) : first)?.recent;
   }
 
   /** For a read that may neither get nor leave a result. Only the source uses its bound. */
@@ -166,31 +180,31 @@ export class RecentReads<Result> {
   written(key?: string): void {
     this.#writtenMs = this.#clock.monoMs();
     if (key === undefined) this.#reset();
-    for (const level of this.#levels) this.#entries.delete(`${level} ${key}`);
+    else this.#entries.delete(` ${key}`);
   }
 
   #reset(): void {
     this.#entries = this.#newMap();
-    this.#levels = [];
+    this.#madeCount = 0;
   }
 
-  #add(name: string, level: string): Entry<Result> {
-    if (!this.#levels.includes(level)) {
-      if (this.#levels.length >= LEVELS_MAX) this.#reset();
-      this.#levels.push(level);
-    }
-    const entry = { notBeforeMs: this.#writtenMs };
-    this.#entries.set(name, entry, ENTRY_BYTES);
+  #entryAt(name: string, level: string): Entry<Result> {
+    const known = this.#entries.get(name);
+    if (known !== undefined) return known;
+    // A character may take two bytes.
+    const bytes = Math.max(ENTRY_BYTES, 2 * (name.length + level.length));
+    const entry = { number: this.#madeCount++, name, level, bytes, notBeforeMs: this.#writtenMs };
+    this.#entries.set(name, entry, Math.min(bytes, RECENT_BYTES_MIN));
     return entry;
   }
 
   #load(
-    name: string,
     entry: Entry<Result>,
     boundMs: number,
     timeoutMs: number | undefined,
     load: Load<Result>,
   ): Promise<Recent<Result>> {
+    const { name } = entry;
     const allowedMs = this.#allowedMs(boundMs, entry.notBeforeMs);
     const age = new Age(this.#clock);
     age.add(allowedMs);
@@ -199,9 +213,13 @@ export class RecentReads<Result> {
       age.add(addedMs - allowedMs);
       const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
       const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
-      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
+      if (
+        isNewest &&
+        entry.bytes + bytes <= RECENT_BYTES_MIN &&
+        this.#entries.get(name) === entry
+      ) {
         entry.recent = loaded;
-        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
+        this.#entries.set(name, entry, entry.bytes + bytes);
       }
       return loaded;
     });

@@ -3,6 +3,7 @@ import type { Logger } from "../../ports/logger.ts";
 import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
 import type { Certificate } from "./certificate.ts";
 import { listenError } from "./listen-error.ts";
+import { openFilesLimit } from "../meters/open-files-limit.ts";
 
 export interface RedisListenerOptions {
   readonly hostname: string;
@@ -228,12 +229,4 @@ export class RedisListener {
     clearTimeout(patience);
     for (const socket of this.#sockets) socket.terminate();
   }
-}
-
-/** The soft limit, also on systems without `/proc`. */
-function openFilesLimit(): number {
-  // This is the format of Node's diagnostic report, in which a limit may be "unlimited".
-  const report = process.report.getReport() as { userLimits?: { open_files?: { soft: unknown } } };
-  const limit = report.userLimits?.open_files?.soft;
-  return typeof limit === "number" ? limit : Infinity;
 }

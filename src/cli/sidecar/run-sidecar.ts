@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { HutchError } from "../../base/errors.ts";
 import { isEverywhere, numericHost, travelsReadable } from "../../base/machine/this-machine.ts";
 import { createBunLogger } from "../../bun/logger/logger.ts";
+import { openFilesLimit } from "../../bun/meters/open-files-limit.ts";
 import { type HttpServer, startHttpServer } from "../../bun/socket/http-server.ts";
 import { withSockets } from "../../client/platform/node-send.ts";
 import { runtimeOf } from "../../client/platform/runtime.ts";
@@ -99,6 +100,7 @@ export function sidecarPlatform(
     send,
     sendEncoded: (url, request) => send(url, Object.assign(request, { decompress: false })),
     fetchLimit: undefined,
+    descriptorsMax: openFilesLimit(),
     newIdempotencyKey: () => crypto.randomUUID(),
     warn: (reason) => logger.warn("different_clusters", { reason }),
   };

@@ -242,8 +242,8 @@ export class Attempts {
     const init = requestInit(request, this.#headers(running, budgetMs));
     running.mayBeResent = !!platform.mayResend?.(BATCH_INIT);
     const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
-    // A plain call is in this queue.
-    const isBusy = isPlain && node.queues[call.isWrite ? "write" : "read"]!.runningCount > FEW;
+    const queue = node.queues[call.isWrite ? "write" : "read"];
+    const isBusy = isPlain && queue !== undefined && queue.runningCount > FEW;
     const { Authorization: token } = init.headers as HeaderFields; // of `requestInit`
     if (isBusy && isCoalescing && node.takesBatches && this.mayShare(token, node)) {
       const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);

@@ -17,6 +17,8 @@
  * - Each node has a queue for each kind of call (`call-queue.ts`). The default timeout of a waiting
  *   call does not run while the node responds to the calls ahead of it.
  * - A call keeps its slot during a pause, so the slots bound the load of the retries that are free.
+ * - The calls of a tenant begin in queues of its own. One that pauses gives up its slot there, and is retried from
+ *   queues that all tenants share. So it holds up no new call, and more tenants do not raise the rate of retries.
  * - If one attempt of a write has an unknown outcome, the error says so, regardless of later
  *   attempts.
  * - A streamed body has no overall limit: the timeout of an attempt counts from its last piece.
@@ -112,9 +114,11 @@ export class Transport {
     if (lane?.enter(1) === false) await this.#wait(running, lane);
     const kind = call.kind ?? outgoing?.kind ?? (call.isWrite ? "write" : "read");
     try {
-      for (;;) {
+      for (let pauseMs = 0; ;) {
+        if (pauseMs > 0) await sleep(platform, pauseMs, call.signal);
+        pauseMs = 0;
         const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
-        const queue = (node.queues[kind] ??= new CallQueue());
+        const queue = queueOf(running, node, kind);
         const isWaiting = !queue.enter(this.#runningMax(kind), bodyBytes, this.#bytesMax);
         if (isWaiting) await this.#wait(running, queue, node);
         if (isTooLate(running, platform.nowMs())) {
@@ -135,7 +139,7 @@ export class Transport {
           this.#endOutages(running, node);
           return answer;
         } catch (thrown) {
-          await this.#afterFailure(running, node, queue, thrown);
+          pauseMs = await this.#afterFailure(running, node, queue, thrown);
         } finally {
           if (outgoing) queue.bodies.delete(outgoing);
           queue.leave(bodyBytes);
@@ -186,7 +190,12 @@ export class Transport {
     const movedMs = (): number => {
       // The uploads ahead may take any time, so an upload waits for as long as its node has not failed.
       if (outgoing && node?.health.state !== "down") return platform.nowMs();
-      return hasFixedDeadline ? -Infinity : node ? queue.movedMs : this.#movedMs;
+      // Retries go ahead of each other, so the progress of the queue is not that of this call.
+      return hasFixedDeadline || running.pausedFor
+        ? -Infinity
+        : node
+          ? queue.movedMs
+          : this.#movedMs;
     };
     const limitMs = Math.min(running.deadlineMs - clock.spentMs, timeoutMs);
     const idleMs = clock.idleTime(movedMs);
@@ -226,14 +235,14 @@ export class Transport {
 
   /**
    * Returns after the backoff if another attempt may follow. Otherwise it throws the error for the
-   * caller.
+   * caller. A call that changes its queue returns at once, with the pause that it has to make without a slot.
    */
   async #afterFailure(
     running: Running,
     node: PoolNode,
     queue: CallQueue,
     thrown: unknown,
-  ): Promise<void> {
+  ): Promise<number> {
     const { platform, pool } = this.options;
     const { call, clock, tried, outgoing } = running;
     // The caller's own reason, as it is.
@@ -265,8 +274,11 @@ export class Transport {
       random: platform.random(),
     };
     const next = nextAttempt(failure, state, this.options);
-    if (!next || (next.countsAs === "budgeted-retry" && !this.#budget.take(nowMs)))
-      throw finalError(running, error);
+    const isLimited = error.status === 429;
+    const isAllowed =
+      (isLimited ? call.tenant?.takeLimitedRetry(error.retryAfterMs) : undefined) ??
+      (next?.countsAs !== "budgeted-retry" || this.#budget.take(nowMs));
+    if (!next || !isAllowed) throw finalError(running, error);
     running.failedCount++;
     if (next.countsAs === "overload") running.overloadCount++;
     if (next.countsAs === "wait") running.waitCount++;
@@ -275,8 +287,18 @@ export class Transport {
       await this.#expectRecognised(running, error);
     }
     if (running.isUncertain) running.request.onUncertain?.(error);
-    if (next.pauseMs > 0) await sleep(platform, next.pauseMs, call.signal);
-    clock.spentMs += next.pauseMs;
+    return this.#pause(running, next.pauseMs, isLimited || failure.kind === "overloaded");
+  }
+
+  /** Returns the part of the pause that is left. */
+  async #pause(running: Running, pauseMs: number, isRefused: boolean): Promise<number> {
+    const { call, clock, pausedFor } = running;
+    if (pauseMs === 0) return 0;
+    clock.spentMs += pauseMs;
+    if (call.tenant) running.pausedFor = isRefused ? "refusal" : "failure";
+    if (running.pausedFor !== pausedFor) return pauseMs;
+    await sleep(this.options.platform, pauseMs, call.signal);
+    return 0;
   }
 
   /** Throws if a repeat may apply the write twice. The question takes at most half of the time that is left. */
@@ -332,6 +354,7 @@ function runningOf(request: WireRequest, call: TransportCall, options: Transport
     waitCount: 0,
     outageSinceMs: -Infinity,
     deadlineMs: outgoing ? Infinity : timeoutMs - (call.turn?.spentMs ?? 0),
+    pausedFor: "",
     tried: [],
     failures: [],
     remedy: "",
@@ -342,6 +365,11 @@ function runningOf(request: WireRequest, call: TransportCall, options: Transport
     isUncertain: !!request.mayHaveRun,
     sentMs: request.sentMs ?? Infinity,
   };
+}
+
+function queueOf({ call, pausedFor }: Running, node: PoolNode, kind: CallKind): CallQueue {
+  if (pausedFor) return (node.queues[`${kind} after ${pausedFor}`] ??= new CallQueue());
+  return ((call.tenant?.queuesAt(node) ?? node.queues)[kind] ??= new CallQueue());
 }
 
 function longBytesOf({ body = "" }: WireRequest): number {

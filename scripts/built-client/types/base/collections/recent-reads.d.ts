@@ -10,6 +10,9 @@
 *   together with its load in flight, which then fills an entry that no read finds.
 * - A result is not returned after its `lifeMs`.
 *
+* The first entry of a key is stored under that key, and those of its other levels under the first one's number. So a
+* write drops any number of levels in one step, and the map evicts the entries that no read finds any more.
+*
 * The map of the entries evicts them at its size. `RECENT_BYTES_MAX` holds at most `RECENT_ENTRIES_MAX` of them.
 */
 export declare const RECENT_ENTRIES_MAX: number;
@@ -23,8 +26,6 @@ export declare const RECENT_RESULT_BYTES_MAX: number;
 export declare const REFRESH_SHARE: number;
 /** The size of a map into which every result fits. */
 export declare const RECENT_BYTES_MIN: number;
-/** A write drops one entry for each level in use. One more level than this clears the cache. */
-export declare const LEVELS_MAX: number;
 export interface EvictingMap<Value> {
 	get(key: string): Value | undefined;
 	set(key: string, value: Value, bytes: number): void;
@@ -72,6 +73,8 @@ export declare class RecentReads<Result> {
 	* @param timeoutMs that `load` obeys; only reads with an equal timeout share a load, and so none with NaN
 	*/
 	read(key: string, level: string, boundMs: number, timeoutMs: number | undefined, load: Load<Result>): Recent<Result> | Promise<Recent<Result>>;
+	/** The newest result since the last write, whatever its age and its `lifeMs`. */
+	last(key: string, level: string): Recent<Result> | undefined;
 	/** For a read that may neither get nor leave a result. Only the source uses its bound. */
 	readAlone(boundMs: number, load: Load<Result>): Promise<Result>;
 	/** Call this when a write of the key has ended, whatever its outcome. Without a key, all keys are dropped. */

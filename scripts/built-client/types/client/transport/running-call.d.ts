@@ -1,5 +1,6 @@
 import type { AddressCheck } from "./address-check.js";
 import type { CallClock } from "./call-clock.js";
+import type { CallQueue } from "./call-queue.js";
 import { RequestError } from "../values/errors.js";
 import type { PoolNode, NodePool } from "./node-pool.js";
 import type { Platform } from "../platform/platform.js";
@@ -27,6 +28,13 @@ export interface TransportOptions extends RetryRules {
 	readonly isTimeoutTold?: boolean;
 	readonly token?: string | (() => string) | undefined;
 }
+/** One of several parties that share a transport, and must not hold each other up. */
+export interface Tenant {
+	/** Its own queues for that node, by the kind of call. */
+	queuesAt(node: PoolNode): Record<string, CallQueue>;
+	/** Notes HTTP 429, and returns whether the call may be retried. It stands for the shared retry budget. */
+	takeLimitedRetry(retryAfterMs: number): boolean;
+}
 export interface TransportCall {
 	readonly isWrite: boolean;
 	/** Node ids, best first. */
@@ -36,6 +44,7 @@ export interface TransportCall {
 	/** Selects the node's queue. Default: by `isWrite` and the body. */
 	readonly kind?: CallKind | undefined;
 	readonly lane?: SessionLane | undefined;
+	readonly tenant?: Tenant | undefined;
 	/** The write's place among the writes of its key. */
 	readonly turn?: Turn | undefined;
 	/** The response is about one key, and is read whole. */
@@ -69,6 +78,8 @@ export interface Running extends FailureCounts {
 	attemptMs: number;
 	/** The start of the youngest outage that the call has met. */
 	outageSinceMs: number;
+	/** Why a tenant's call has last paused, which names the queues that it shares with others; "" before that. */
+	pausedFor: "" | "refusal" | "failure";
 	readonly tried: PoolNode[];
 	readonly failures: string[];
 	/** The call has left its queue early, and has too little time left to divide it. */
