@@ -221,13 +221,14 @@ test("an instance of the systemd unit replaces another, and no write fails", asy
   try {
     await using old = await start("a");
     const writers = Promise.all(Array.from({ length: 16 }, () => keepWriting(port, () => isOver)));
-    await using _new = await start("b");
+    await using next = await start("b");
     old.kill("SIGTERM");
     expect(await Promise.race([old.exited, writers])).toBe(0);
     const count = cluster.seen.length;
     await Promise.race([soon("more writes", () => cluster.seen.length > count + 50), writers]);
     isOver = true;
     await writers;
+    next.kill("SIGKILL");
   } finally {
     isOver = true;
     rmSync(folder, { recursive: true });
@@ -252,6 +253,20 @@ test("it shares a port only on request, only with a sidecar, and only if it reac
     ]);
     expect(await child.exited).toBeGreaterThan(0);
   }
+  running.kill("SIGKILL");
+});
+
+test("before it closes a shared port, it goes on serving and asks callers to reconnect", async () => {
+  const [cluster, port] = [new MockCluster(1), freePort()];
+  await using child = spawn(sharing(cluster.urls[0]!, port));
+  await untilReady(child);
+  const connection = async () =>
+    (await fetch(`http://127.0.0.1:${port}/readyz`)).headers.get("Connection");
+  expect(await connection()).toBeNull();
+  child.kill("SIGTERM");
+  await soon("the drain", async () => (await connection()) === "close");
+  expect([await connection(), await connection()]).toEqual(["close", "close"]);
+  child.kill("SIGKILL");
 });
 
 test("it loads no module of a node", () => {

@@ -4,7 +4,11 @@ import { HutchError } from "../../base/errors.ts";
 import { isEverywhere, numericHost, travelsReadable } from "../../base/machine/this-machine.ts";
 import { createBunLogger } from "../../bun/logger/logger.ts";
 import { openFilesLimit } from "../../bun/meters/open-files-limit.ts";
-import { type HttpServer, startHttpServer } from "../../bun/socket/http-server.ts";
+import {
+  type HttpServer,
+  type HttpServerOptions,
+  startHttpServer,
+} from "../../bun/socket/http-server.ts";
 import { withSockets } from "../../client/platform/node-send.ts";
 import { runtimeOf } from "../../client/platform/runtime.ts";
 import { trustingSend } from "../../client/platform/trust.ts";
@@ -21,11 +25,11 @@ import { authoritiesFile, authoritiesFrom, tokenFrom } from "../console/credenti
 import { EXIT, exitCodeOf } from "../console/exit-codes.ts";
 import type { Options } from "../console/option-values.ts";
 import { ownVariable } from "../console/setting-options.ts";
-import { READY_MARK, print, styled } from "../console/terminal.ts";
+import { READY_MARK, TypingMistake, print, styled } from "../console/terminal.ts";
 import { ClientPort } from "../serve/client-port.ts";
 import { Ending } from "../serve/ending.ts";
 import { type SidecarSettings, sidecarSettings } from "./sidecar-settings.ts";
-import { checkTakeOver } from "./take-over.ts";
+import { DrainingApp, checkTakeOver } from "./take-over.ts";
 
 export async function runSidecar(options: Options): Promise<void> {
   const settings = sidecarSettings(options);
@@ -49,7 +53,8 @@ export async function runSidecar(options: Options): Promise<void> {
   if (settings.sharePort) await checkTakeOver(sidecar, platform, urlOf({ listen, tlsCert: "" }));
   const ending = new Ending();
   process.on("SIGHUP", () => ending.onHangUp());
-  const [server, metrics] = await openPorts(sidecar, settings, logger);
+  const app = new DrainingApp(sidecar);
+  const [server, metrics] = await openPorts(sidecar, app, settings, logger);
   sidecar.start();
   const url = urlOf({ listen: { host: listen.host, port: server.port }, tlsCert: "" });
   const also = socket === "" ? "" : `, also at unix:${socket}`;
@@ -57,8 +62,9 @@ export async function runSidecar(options: Options): Promise<void> {
   const failure = await ending.reason;
   if (failure === undefined) logger.info("sidecar_stopping");
   else logger.error("sidecar_failed", { code: failure.code, reason: failure.message });
-  sidecar.stop();
   const graceMs = failure === undefined ? settings.shutdownTimeoutMs : 0;
+  if (settings.sharePort) await app.drain(graceMs);
+  sidecar.stop();
   await Promise.all([server.stop(graceMs), metrics?.stop(graceMs)]);
   process.exit(failure === undefined ? EXIT.ok : exitCodeOf(failure));
 }
@@ -66,15 +72,15 @@ export async function runSidecar(options: Options): Promise<void> {
 /** Returns the server of the application, and that of the metrics. If it throws, none is left open. */
 async function openPorts(
   sidecar: Sidecar,
+  app: DrainingApp,
   settings: SidecarSettings,
   logger: Logger,
 ): Promise<[ClientPort, HttpServer | undefined]> {
   const { listen, metricsListen, sharePort: isShared } = settings;
   const at = ({ host: hostname, port }: Address) => ({ hostname, port, logger, isShared });
   const idleTimeout = SETTINGS.idleTimeoutMs.default / 1000;
-  const scrapes = { fetch: sidecar.answerScrape.bind(sidecar) };
-  const app = { fetch: sidecar.answer.bind(sidecar) };
-  const metrics = metricsListen && startHttpServer({ ...at(metricsListen), app: scrapes });
+  // An error of the metrics must come before the first connection of a caller is taken.
+  const metrics = metricsListen && openMetrics(sidecar, at(metricsListen));
   let server: ClientPort | undefined;
   try {
     server = new ClientPort({ ...at(listen), app, idleTimeout, isStopHeld: true });
@@ -83,6 +89,15 @@ async function openPorts(
   } catch (thrown) {
     await Promise.all([server?.stop(0), metrics?.stop(0)]);
     throw thrown;
+  }
+}
+
+function openMetrics(sidecar: Sidecar, options: Omit<HttpServerOptions, "app">): HttpServer {
+  try {
+    return startHttpServer({ ...options, app: { fetch: sidecar.answerScrape.bind(sidecar) } });
+  } catch (thrown) {
+    if (!(thrown instanceof HutchError)) throw thrown;
+    throw new TypingMistake(thrown.message, "another address with --metrics-listen", thrown.code);
   }
 }
 
