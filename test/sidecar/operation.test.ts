@@ -4,8 +4,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs"
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { startHttpServer } from "../../src/bun/socket/http-server.ts";
 import { OUTAGE_MS_MAX } from "../../src/client/transport/retry-policy.ts";
-import { loggerTo } from "../../src/ports/logger.ts";
+import { loggerTo, silentLogger } from "../../src/ports/logger.ts";
 import { freePort } from "../harness/free-port.ts";
 import { pageText } from "../harness/pages.ts";
 import { hutchProgram } from "../harness/program.ts";
@@ -192,6 +193,22 @@ async function keepWriting(port: number, isOver: () => boolean): Promise<void> {
       });
     });
 }
+
+test("a request that is on its way on a kept connection when the stop begins gets its response", async () => {
+  const app = { fetch: () => new Response(null, { status: 204 }) };
+  const options = { app, hostname: "127.0.0.1", port: 0, logger: silentLogger };
+  const server = startHttpServer({ ...options, isStopHeld: true });
+  const socket = connect(server.port, "127.0.0.1");
+  const ask = (): Promise<string> =>
+    new Promise((resolve, reject) => {
+      socket.once("data", (bytes) => resolve(`${bytes}`)).once("error", reject);
+      socket.once("close", () => resolve("")).write("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    });
+  await ask();
+  const stopped = server.stop();
+  expect(await ask()).toMatch(/^HTTP\/1.1 204[^]*connection: close/i);
+  await stopped;
+});
 
 test("an instance of the systemd unit replaces another, and no write fails", async () => {
   const [cluster, port] = [new MockCluster(1), freePort()];
