@@ -94,11 +94,13 @@ export function secureCluster(dataDir: string, nowMs: number): ClusterSecurity {
 export function makeTokens(
   at: (name: string) => string,
   rolesById: Readonly<Record<string, Readonly<TokenEntry["roles"]>>>,
+  bucketsById: Readonly<Record<string, string>> = {},
 ): void {
   const entries = Object.entries(rolesById).map(([id, roles]) => {
     const { token, sha256 } = newToken();
     writeSecretFile(at(`${id}.token`), `${token}\n`);
-    return { id, sha256, roles: [...roles] };
+    const bucket = bucketsById[id];
+    return { id, sha256, roles: [...roles], ...(bucket && { scopes: [{ bucket }] }) };
   });
   writeSecretFile(at("tokens.json"), showTokenFile(entries));
 }

@@ -6,7 +6,7 @@ import { formatAddress } from "../../config/setting-kinds.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import type { Deployment } from "./deployment.ts";
 import type { Machine } from "./machines.ts";
-import { OPERATOR, type Secrets } from "./secrets.ts";
+import { OPERATOR, type Secrets, tokenOptions } from "./secrets.ts";
 import { SIDECAR_UNIT, SYSTEMD_FILES } from "./systemd.generated.ts";
 
 export const BACKUP_DIRECTORY = "/var/backups/hutch";
@@ -117,8 +117,12 @@ HUTCH_CA=/etc/hutch/ca.pem
 
 /** systemd and Docker read no `export`. */
 function sidecarVariables(urls: string, token: string, caPath: string): string {
+  const advice = `# Without a token, run these commands in this folder, and install the machines' folders:
+#   hutch token create ${tokenOptions("sidecar")} --file tokens.json --out sidecar.token
+#   hutch init ..
+`;
   return `# The settings of \`hutch sidecar\`. Its token finds the nodes, and reads no keys.
-HUTCH_URL=${urls}
+${token === "" ? advice : ""}HUTCH_URL=${urls}
 HUTCH_TOKEN=${token}
 HUTCH_CA=${shellWord(caPath)}
 #HUTCH_LISTEN=127.0.0.1:7001

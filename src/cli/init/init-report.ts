@@ -11,7 +11,7 @@ import { BACKUP_DIRECTORY } from "./derived-files.ts";
 import { PARTITIONS_PER_NODE } from "./init-options.ts";
 import { dayOf, type Issuer } from "./issuer.ts";
 import type { Machine } from "./machines.ts";
-import { OPERATOR, type RevokedToken } from "./secrets.ts";
+import { OPERATOR, type RevokedToken, tokenOptions } from "./secrets.ts";
 
 const REPLICAS = 3;
 
@@ -96,15 +96,15 @@ function printWarnings({ directory, after, issuer, hasNewAuthority, nowMs }: Ini
     );
 }
 
-function noteRevoked(directory: string, { id, rights, hasSuccessor }: RevokedToken): void {
+function noteRevoked(directory: string, { id, hasSuccessor }: RevokedToken): void {
   const at = (name: string): string => shellWord(join(directory, OPERATOR, name));
   const [all, own] = [at("tokens.json"), at(`${id}.token`)];
   note(`hutch: warning: ${all} lacks the token in ${own}, so no file gets it`);
   if (hasSuccessor)
     return note(`Move the file of the new token "${id}" to ${own}, and run this command again.`);
   note("To replace it, run these commands, and then this one again:");
-  note(`  rm -f ${own}`);
-  note(`  ${program()} token create --id ${id} ${rights} --file ${all} --out ${own}`);
+  note(`  rm ${own}`);
+  note(`  ${program()} token create ${tokenOptions(id)} --file ${all} --out ${own}`);
 }
 
 /** New machines come first, because a change that restarts another one needs all replicas. */

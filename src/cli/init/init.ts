@@ -48,8 +48,7 @@ export function init(directory: string, options: Options): void {
       refuseFilled(join(directory, name), "choose another name for the machine");
   const hasNewAuthority = options["renewAuthority"] === true;
   const isRenewal = hasNewAuthority || options["renew"] === true;
-  const isSidecarNew = after.written[SIDECAR_FILE] === undefined;
-  const secrets = readSecrets(directory, nowMs, hasNewAuthority, isSidecarNew);
+  const secrets = readSecrets(directory, nowMs, hasNewAuthority);
   const { issuer } = secrets;
   const { hostNames, certifiedNames } = after;
   const certificates = after.machines.map(({ name, host }) => ({
@@ -59,7 +58,6 @@ export function init(directory: string, options: Options): void {
 
   // An interrupted run must find its new machines in the file, or it would refuse their folders.
   writeDeployment(path, after);
-  for (const [name, text] of secrets.issued) writeSecretFile(join(directory, OPERATOR, name), text);
   const caPath = resolve(directory, OPERATOR, "ca.pem");
   if (hasNewAuthority) writeSecretFile(caPath, issuer.certificatePem);
   const changed = new Set<string>();

@@ -4,9 +4,8 @@
  */
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { showTokenFile } from "../../http/tokens/token-file.ts";
 import { newSecret } from "../admin/cluster-keys.ts";
-import { digestOfToken, newToken } from "../admin/token.ts";
+import { digestOfToken } from "../admin/token.ts";
 import { authorityIn, makeTokens } from "../cluster/cluster-security.ts";
 import { readTokenEntries } from "../console/client-security.ts";
 import { readKeyFile, readSecretFile, writeKeyFile } from "../console/key-file.ts";
@@ -25,18 +24,16 @@ const TOKENS = {
   app: ["read", "write"],
   metrics: ["metrics"],
   backup: ["admin"],
+  sidecar: ["read"],
 } as const;
+/** Any token with the role `read` may read the ring, so a sidecar's is confined to an unused bucket. */
+const BUCKETS: Readonly<Partial<Record<TokenName, string>>> = { sidecar: "none" };
 
-/** Any token with the role `read` may read the ring, so this one is confined to a bucket that is not in use. */
-const SIDECAR_BUCKET = "none";
-
-export type TokenName = keyof typeof TOKENS | "sidecar";
+export type TokenName = keyof typeof TOKENS;
 
 /** A token of the operator's folder whose digest is not in `tokens.json`. */
 export interface RevokedToken {
   readonly id: TokenName;
-  /** The options with which `hutch token create` gives its rights. */
-  readonly rights: string;
   /** Another token has its id. */
   readonly hasSuccessor: boolean;
 }
@@ -45,11 +42,15 @@ export interface Secrets {
   readonly issuer: Issuer;
   /** The files that every machine gets, by name. */
   readonly shared: Readonly<Record<string, string>>;
-  /** "" for one that is revoked. */
+  /** "" for one that is revoked, and for that of sidecars if the folder has none. */
   readonly tokens: Readonly<Record<TokenName, string>>;
   readonly revoked: readonly RevokedToken[];
-  /** The files of the operator's folder that are to be written for a new token, in this order. */
-  readonly issued: readonly (readonly [name: string, text: string])[];
+}
+
+/** The options with which `hutch token create` makes a token like this one. */
+export function tokenOptions(id: TokenName): string {
+  const bucket = BUCKETS[id] === undefined ? "" : ` --bucket ${BUCKETS[id]}`;
+  return `--id ${id} --role ${TOKENS[id].join()}${bucket}`;
 }
 
 /** The folder appears whole or not at all, so a later run never has to create a missing secret. */
@@ -60,7 +61,7 @@ export function createOperatorFolder(directory: string, plan: Deployment, nowMs:
     try {
       const at = (name: string): string => join(folder, name);
       writeKeyFile(at("cluster.keys"), [newSecret()]);
-      makeTokens(at, TOKENS);
+      makeTokens(at, TOKENS, BUCKETS);
       authorityIn(at, nowMs);
       writeDeployment(at(DEPLOYMENT_FILE), plan);
       renameSync(folder, join(directory, OPERATOR));
@@ -73,42 +74,24 @@ export function createOperatorFolder(directory: string, plan: Deployment, nowMs:
 /**
  * Validates the files as a node would, and writes nothing.
  * @param renewsAuthority the result has a new certificate of the authority
- * @param isSidecarNew no earlier run has given out a token for sidecars, so the result has one
  * @throws HutchError `bad-config`
  */
-export function readSecrets(
-  directory: string,
-  nowMs: number,
-  renewsAuthority: boolean,
-  isSidecarNew: boolean,
-): Secrets {
+export function readSecrets(directory: string, nowMs: number, renewsAuthority: boolean): Secrets {
   const at = (name: string): string => join(directory, OPERATOR, name);
   readKeyFile(at("cluster.keys"));
-  const entries = [...readTokenEntries(at("tokens.json"))];
-  const issued = new Map<string, string>();
-  const textOf = (name: string): string => issued.get(name) ?? readSecretFile(at(name));
-  const hasSidecarFile = existsSync(at("sidecar.token"));
-  if (isSidecarNew && !hasSidecarFile && !entries.some(({ id }) => id === "sidecar")) {
-    const { token, sha256 } = newToken();
-    entries.push({ id: "sidecar", sha256, roles: ["read"], scopes: [{ bucket: SIDECAR_BUCKET }] });
-    issued.set("sidecar.token", `${token}\n`).set("tokens.json", showTokenFile(entries));
-  }
+  const entries = readTokenEntries(at("tokens.json"));
   const stored = Issuer.read(at, nowMs);
   const issuer = renewsAuthority ? stored.renewed() : stored;
   const shared = {
     "ca.pem": issuer.certificatePem,
     "cluster.keys": readSecretFile(at("cluster.keys")),
-    "tokens.json": textOf("tokens.json"),
+    "tokens.json": readSecretFile(at("tokens.json")),
   };
   const revoked: RevokedToken[] = [];
   const token = (id: TokenName): string => {
-    // An operator may have created a token with this id by hand, and keep it elsewhere.
-    const isAbsent = id === "sidecar" && !hasSidecarFile && issued.size === 0;
-    const text = isAbsent ? "" : textOf(`${id}.token`).trim();
+    const text = readSecretFile(at(`${id}.token`)).trim();
     if (entries.some(({ sha256 }) => sha256 === digestOfToken(text))) return text;
-    const rights =
-      id === "sidecar" ? `--role read --bucket ${SIDECAR_BUCKET}` : `--role ${TOKENS[id].join()}`;
-    revoked.push({ id, rights, hasSuccessor: entries.some((each) => each.id === id) });
+    revoked.push({ id, hasSuccessor: entries.some((each) => each.id === id) });
     return "";
   };
   const tokens = {
@@ -116,7 +99,8 @@ export function readSecrets(
     app: token("app"),
     metrics: token("metrics"),
     backup: token("backup"),
-    sidecar: token("sidecar"),
+    // Folders of earlier releases lack it. Adding it would change the files of all machines.
+    sidecar: existsSync(at("sidecar.token")) ? token("sidecar") : "",
   };
-  return { issuer, shared, tokens, revoked, issued: [...issued] };
+  return { issuer, shared, tokens, revoked };
 }

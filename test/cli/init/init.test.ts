@@ -372,15 +372,16 @@ test("the settings of a sidecar have a confined token, and stay current when the
   expect(files()["operator/sidecar.env"]).toMatch(/^HUTCH_URL=.*10.0.0.4[^]*^HUTCH_METRICS/m);
 });
 
-test("a folder without a sidecar's token gets one, but not after its revocation", () => {
+test("in a folder without a sidecar's token, the settings say how to add one", () => {
   run({ machines });
-  revokeToken("sidecar", { file: at("operator/tokens.json") });
-  fs.rmSync(at("operator/sidecar.token"));
+  const [file, out] = [at("operator/tokens.json"), at("operator/sidecar.token")];
+  revokeToken("sidecar", { file });
   expect(run({})).toContain("token create --id sidecar --role read --bucket none");
+  fs.rmSync(out);
+  expect(run({})).not.toContain("sidecar");
   expect(sidecarEntries()).toEqual([]);
-  // As a release without that token has left it.
-  fs.rmSync(at("operator/sidecar.env"));
-  edit("operator/cluster.json", "operator/sidecar.env", "operator/other");
+  expect(files()["operator/sidecar.env"]).toMatch(/--bucket none[^]*^HUTCH_TOKEN=$/m);
+  createToken({ id: "sidecar", role: "read", bucket: "none", file, out });
   expect(run({})).toContain("sh b/install.sh");
   expect(sidecarEntries()).toEqual(CONFINED);
   expect(files()["operator/sidecar.env"]).toContain(files()["operator/sidecar.token"]);
