@@ -132,7 +132,7 @@ export const CLIENT: readonly PlantedBug[] = [
   bugOfTest(
     "miss-without-context",
     "A read of a new key has no context, so the second of two puts after it replaces the first.",
-    ["client/shared-handle.test.ts", "two servers that miss by get keep the first put"],
+    ["client/shared-handle.test.ts", "keep the first put"],
     ["cluster/local/replica/key-state", "tokens.encode(fingerprint, EMPTY_CONTEXT, 0)", '""'],
   ),
   bugOfTest(

@@ -91,7 +91,7 @@ export const FORMING: readonly PlantedBug[] = [
   bugOfTest(
     "third-cluster-ignored",
     "A linked cluster reports its own version, although an older one lies beyond it.",
-    [VERSION_TESTS, "has the lowest version of its clusters: a chain"],
+    [VERSION_TESTS, "has the lowest version of its clusters"],
     ["cluster/links/link-versions", "beyond.map((far) => versionOf(far, further))", "[]"],
   ),
 ];
