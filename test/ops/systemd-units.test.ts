@@ -40,7 +40,7 @@ testUnless(lacking("systemd-analyze"))(
       const files = UNITS.map(pathOf);
       // The program need not be installed on this machine.
       for (const name of UNITS)
-        writeFileSync(pathOf(name), read(name).replace("/usr/local/bin/hutch", "/bin/sh"));
+        writeFileSync(pathOf(name), read(name).replaceAll("/usr/local/bin/hutch", "/bin/sh"));
       const verify = Bun.spawnSync(["systemd-analyze", "verify", "--man=no", ...files]);
       expect([verify.exitCode, verify.stderr.toString()]).toEqual([0, ""]);
       const security = ["security", "--offline=true", "--threshold=20", ...SERVICES.map(pathOf)];
