@@ -12,8 +12,12 @@
  * `availability/faults.ts` has the faults. The full disk needs root, and the network faults also need `iproute2`
  * and `nftables`. A fault that the bench cannot cause is reported as skipped, with the reason.
  *
+ * Behind the sidecar, the application also watches its bucket, and a second tenant reads above its rate. Before the
+ * faults, that tenant runs in turns, which add a quarter to `--minutes`.
+ *
  * Like the nemesis, it measures from inside the router's namespace, beside a janitor. It exits with 1 if an
- * acknowledged write is lost or cannot be read, if an increment counts twice, or if a cluster does not recover.
+ * acknowledged write is lost or cannot be read, if an increment counts twice, if the watcher misses a change, or if a
+ * cluster does not recover.
  */
 import { mkdirSync, mkdtempSync } from "node:fs";
 import { join } from "node:path";

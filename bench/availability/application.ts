@@ -11,14 +11,16 @@ import { messageOf } from "../../src/base/errors.ts";
 import { HutchClient, HutchError, text } from "../../src/client/index.ts";
 import { Ledger, SLOW_MS, type Store, type Verdict, WrongRead } from "./ledger.ts";
 import { type Counters, checkCounters, clientNumbers, otherCallsOf } from "./other-calls.ts";
-import { Refusal, plainNumbers, plainStore } from "./plain-http.ts";
+import { CREDENTIALS, Refusal, TOKEN, plainNumbers, plainStore } from "./plain-http.ts";
+import { type Watched, Watcher } from "./watcher.ts";
 
 export interface Phase {
   calls: number;
   failed: number;
   /** Calls that succeeded more than a second after they were due. */
   slow: number;
-  longestMs: number;
+  /** Of every call, from the time at which it was due. */
+  readonly latenciesMs: number[];
   /** By the kind of call and the error code. */
   readonly errors: Record<string, { count: number; readonly first: string }>;
 }
@@ -28,6 +30,7 @@ export interface Outcome extends Verdict {
   /** The calls of `other-calls.ts` after the warm-up, by their kind. */
   readonly others: Readonly<Record<string, Phase>>;
   readonly counters: Counters | undefined;
+  readonly watched: Watched | undefined;
 }
 
 const FIRST_KEYS = 200;
@@ -67,7 +70,7 @@ function etcdStore(): Store {
   };
 }
 
-const newPhase = (): Phase => ({ calls: 0, failed: 0, slow: 0, longestMs: 0, errors: {} });
+const newPhase = (): Phase => ({ calls: 0, failed: 0, slow: 0, latenciesMs: [], errors: {} });
 
 function codeOf(thrown: unknown): string {
   if (thrown instanceof HutchError || thrown instanceof WrongRead || thrown instanceof Refusal)
@@ -76,7 +79,8 @@ function codeOf(thrown: unknown): string {
 }
 
 // Beside a sidecar, the client only sets up the buckets and checks the counters.
-const client = storeName === "etcd" ? undefined : new HutchClient({ urls: urls.split(",") });
+const client =
+  storeName === "etcd" ? undefined : new HutchClient({ urls: urls.split(","), token: TOKEN });
 const isPlain = storeName === "sidecar";
 const ledger = new Ledger(isPlain ? plainStore(urls) : client ? hutchStore(client) : etcdStore());
 const otherCalls = Object.entries(
@@ -104,7 +108,7 @@ async function call(
     const first = `${new Date().toISOString()} ${messageOf(thrown)}`;
     (phase.errors[`${kind} ${codeOf(thrown)}`] ??= { count: 0, first }).count++;
   }
-  phase.longestMs = Math.max(phase.longestMs, performance.now() - dueMs);
+  phase.latenciesMs.push(performance.now() - dueMs);
 }
 
 function begin(...args: Parameters<typeof call>): void {
@@ -114,8 +118,10 @@ function begin(...args: Parameters<typeof call>): void {
 }
 
 for (let index = 0; index < FIRST_KEYS; index++) await ledger.write();
+const watcher = isPlain ? new Watcher() : undefined;
+void watcher?.follow(`${urls}/v1/watch/bench`, CREDENTIALS);
 createInterface({ input: process.stdin })
-  .on("line", (name) => (current = phases[name] = newPhase()))
+  .on("line", (name) => (current = phases[name] ??= newPhase()))
   .on("close", () => (isOver = true));
 console.log();
 
@@ -134,5 +140,6 @@ for (let index = 0; !isOver;) {
 }
 await Promise.all(inFlight);
 const counters = client && (await checkCounters(client));
-const outcome: Outcome = { phases, others, counters, ...(await ledger.check()) };
+const watched = await watcher?.check(ledger);
+const outcome: Outcome = { phases, others, counters, watched, ...(await ledger.check()) };
 process.stdout.write(`${JSON.stringify(outcome)}\n`, () => process.exit(0));

@@ -78,6 +78,13 @@ export class Ledger {
     if (old === undefined) this.#entries.push(entry);
   }
 
+  /** The keys whose last acknowledged write, or a later one, is not among the values that a watch has delivered. */
+  missingFrom(delivered: ReadonlyMap<string, readonly string[]>): string[] {
+    return this.#entries
+      .filter((entry) => !hasVersion(delivered.get(entry.key) ?? [], entry, entry.acknowledged))
+      .map(({ key }) => key);
+  }
+
   /** Reads every key. No write may be in flight. */
   async check(): Promise<Verdict> {
     const unread = [...this.#entries];

@@ -55,6 +55,8 @@ export class Machine {
   readonly peerAddress: string;
   readonly directory: string;
   disk: SmallDisk | undefined;
+  /** For a node that checks tokens. */
+  credentials: Record<string, string> = {};
   readonly #host: string;
   readonly #hub: string;
   readonly #namespace: string | undefined;
@@ -95,14 +97,13 @@ export class Machine {
   /** Sends a GET, or a POST if there is a body. Throws unless the node responds with success. */
   async ask(path: string, body?: object): Promise<Response> {
     if (!this.isRunning) throw new NotRunning(`${this.name} does not run`);
-    const headers = { "Content-Type": "application/json" };
+    const headers = { ...this.credentials, ...(body && { "Content-Type": "application/json" }) };
     const post = body && {
       method: "POST",
-      headers,
       body: JSON.stringify(body),
       signal: AbortSignal.timeout(CHANGE_MS_MAX),
     };
-    const response = await asks(this.url + path, { ...post, keepalive: false });
+    const response = await asks(this.url + path, { ...post, headers, keepalive: false });
     if (response === undefined) throw new Error(`${this.name} does not respond`);
     if (response.ok) return response;
     throw new Error(`${this.name} ${path}: ${response.status} ${(await response.text()).trim()}`);

@@ -1,8 +1,11 @@
 /** How an operator starts, checks, adds and removes the nodes of hutch and of etcd. Both keep their default settings. */
-import { join } from "node:path";
+import { createHash, randomUUID } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { messageOf } from "../../src/base/errors.ts";
 import { CHECKOUT } from "../support/clusters.ts";
 import { type Machine, NODE_COUNT, NotRunning } from "./machine.ts";
+import { SECOND_RATE, SecondTenant } from "./second-tenant.ts";
 import { type SidecarProcess, startSidecar } from "../../test/harness/sidecar-process.ts";
 import { until } from "../../test/harness/until.ts";
 
@@ -13,6 +16,9 @@ const RESTART_INTERVAL_MS_MIN = 10_000;
 
 export abstract class Operator {
   readonly machines: readonly Machine[];
+  /** That of the application; "" for none. */
+  readonly token: string = "";
+  secondTenant: SecondTenant | undefined;
   protected members: readonly Machine[];
 
   constructor(machines: readonly Machine[]) {
@@ -70,6 +76,8 @@ export abstract class Operator {
 }
 
 export class HutchOperator extends Operator {
+  protected flags: readonly string[] = [];
+
   start(machine: Machine): void {
     const seeds = this.machines.slice(0, NODE_COUNT).map(({ peerAddress }) => peerAddress);
     machine.start([
@@ -77,6 +85,7 @@ export class HutchOperator extends Operator {
       ...["--node-id", machine.name, "--host", machine.name, "--seeds", seeds.join()],
       ...["--listen", machine.clientAddress, "--peer", machine.peerAddress],
       ...["--data-dir", join(machine.directory, "data"), "--insecure-bind-public"],
+      ...this.flags,
     ]);
   }
 
@@ -109,10 +118,24 @@ export class HutchOperator extends Operator {
 
 /** The application gets only the address of a sidecar, which runs on its machine and meets no fault itself. */
 export class SidecarOperator extends HutchOperator {
+  override readonly token: string = randomUUID();
   #sidecar: SidecarProcess | undefined;
 
   override async found(): Promise<string[]> {
-    this.#sidecar = await startSidecar(await super.found());
+    const [first, second] = [this.token, randomUUID()];
+    const digest = (token: string): string => createHash("sha256").update(token).digest("hex");
+    const tokens = [
+      { id: "first", sha256: digest(first), roles: ["admin"] },
+      { id: "second", sha256: digest(second), roles: ["read"], requestsPerSecond: SECOND_RATE },
+    ];
+    const file = join(dirname(this.machines[0]!.directory), "tokens.json");
+    writeFileSync(file, JSON.stringify({ tokens }), { mode: 0o600 });
+    this.flags = ["--auth-tokens", file];
+    for (const machine of this.machines) machine.credentials = { Authorization: `Bearer ${first}` };
+    this.#sidecar = await startSidecar(await super.found(), {
+      environment: { HUTCH_TOKEN: first },
+    });
+    this.secondTenant = new SecondTenant(this.#sidecar.url, second);
     return [this.#sidecar.url];
   }
 

@@ -2,7 +2,15 @@
 import { type Store, WrongRead } from "./ledger.ts";
 import type { Numbers } from "./other-calls.ts";
 
-const INCREMENT: RequestInit = {
+/** The application's token, if its nodes check one. */
+export const TOKEN = process.env["BENCH_TOKEN"] || undefined;
+export const CREDENTIALS: Record<string, string> = TOKEN
+  ? { Authorization: `Bearer ${TOKEN}` }
+  : {};
+
+type Init = Omit<RequestInit, "headers"> & { readonly headers?: Record<string, string> };
+
+const INCREMENT: Init = {
   method: "PATCH",
   headers: { "Content-Type": "application/json" },
   body: '{"increment":1}',
@@ -19,8 +27,8 @@ export class Refusal extends Error {
 }
 
 /** Returns the body, or `undefined` for an absent key. */
-async function send(url: string, init?: RequestInit): Promise<string | undefined> {
-  const response = await fetch(url, init);
+async function send(url: string, init?: Init): Promise<string | undefined> {
+  const response = await fetch(url, { ...init, headers: { ...CREDENTIALS, ...init?.headers } });
   const body = await response.text();
   if (response.status === 300) throw new WrongRead("siblings", url);
   if (response.status === 404 && init === undefined) return undefined;
@@ -37,7 +45,7 @@ export function plainStore(url: string): Store {
 }
 
 export function plainNumbers(url: string): Numbers {
-  const call = async (bucket: string, key: string, init?: RequestInit) => {
+  const call = async (bucket: string, key: string, init?: Init) => {
     const body = await send(`${url}/v1/kv/${bucket}/${key}`, init);
     return body ? Number(body) : undefined;
   };

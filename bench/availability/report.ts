@@ -1,8 +1,10 @@
 /** The tables of the availability bench: one for each fault, and the totals. */
-import { printTable } from "../support/figures.ts";
+import { asRatio, inMs, printTable, quantile } from "../support/figures.ts";
 import type { Outcome, Phase } from "./application.ts";
 
 const LOST_KEYS_SHOWN = 10;
+export const ALONE = "no fault, alone";
+export const BESIDE = "no fault, beside the second tenant";
 
 /** One fault as the operator saw it. */
 export interface Course {
@@ -14,15 +16,18 @@ export interface Course {
 export interface Result extends Outcome {
   readonly store: string;
   readonly courses: ReadonlyMap<string, Course>;
+  /** The responses that the second tenant has got. */
+  readonly secondCounts: Readonly<Record<string, number>> | undefined;
 }
 
 export function printReport(results: readonly Result[], skips: readonly string[]): void {
-  for (const name of Object.keys(results[0]!.phases)) {
+  for (const name of new Set(results.flatMap(({ phases }) => Object.keys(phases)))) {
+    const measured = results.filter(({ phases }) => name in phases);
     printTable(
       name,
-      results.map((result) => phaseRow(result, name)),
+      measured.map((result) => phaseRow(result, name)),
     );
-    for (const { store, phases } of results) printFirstErrors(store, phases[name]!);
+    for (const { store, phases } of measured) printFirstErrors(store, phases[name]!);
   }
   printTable(
     "all faults (goals: of at least 200,000 calls, 99.99 % succeed, and 99.9 % within a second)",
@@ -33,7 +38,7 @@ export function printReport(results: readonly Result[], skips: readonly string[]
   );
   if (others.length > 0)
     printTable(
-      "other calls of hutch, in all faults",
+      "other calls of hutch, after the warm-up",
       others.map(({ store, call, phase }) => ({
         store,
         call,
@@ -56,6 +61,27 @@ export function printReport(results: readonly Result[], skips: readonly string[]
   );
   for (const { store, lostKeys } of results)
     for (const key of lostKeys.slice(0, LOST_KEYS_SHOWN)) console.log(`${store} LOST ${key}`);
+  results.forEach(printSidecar);
+}
+
+function printSidecar({ store, phases, watched, secondCounts = {} }: Result): void {
+  if (watched === undefined) return;
+  const { connectionCount: connections, changeCount: changes, missedKeys } = watched;
+  printTable("watcher (goal: it misses no change)", [
+    { store, connections, changes, missed: missedKeys.length },
+  ]);
+  for (const key of missedKeys.slice(0, LOST_KEYS_SHOWN)) console.log(`${store} MISSED ${key}`);
+  const msOf = (name: string, share: number): number => quantile(phases[name]!.latenciesMs, share);
+  printTable(
+    "first tenant without a fault (goal: its p99 at most doubles beside the second)",
+    [0.5, 0.99].map((share) => ({
+      latency: `p${100 * share}`,
+      "alone, ms": inMs(msOf(ALONE, share)),
+      "beside, ms": inMs(msOf(BESIDE, share)),
+      ratio: asRatio(msOf(BESIDE, share) / msOf(ALONE, share)),
+    })),
+  );
+  printTable("second tenant, which reads an absent key above its rate", [secondCounts]);
 }
 
 function printFirstErrors(store: string, { errors }: Phase): void {
@@ -106,6 +132,8 @@ function countsOf(
     calls: sum("calls"),
     failed: sum("failed"),
     "over 1 s": sum("slow"),
-    "longest, ms": Math.round(Math.max(...phases.map(({ longestMs }) => longestMs))),
+    "longest, ms": Math.round(
+      phases.flatMap(({ latenciesMs }) => latenciesMs).reduce((a, b) => Math.max(a, b), 0),
+    ),
   };
 }

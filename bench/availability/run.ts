@@ -9,10 +9,14 @@ import { CHECKOUT } from "../support/clusters.ts";
 import { FAULTS, type Fault, HOLD_SECONDS } from "./faults.ts";
 import { type Site, makeMachines } from "./machine.ts";
 import { EtcdOperator, HutchOperator, type Operator, SidecarOperator } from "./operators.ts";
-import { type Course, type Result, printReport } from "./report.ts";
+import { ALONE, BESIDE, type Course, type Result, printReport } from "./report.ts";
+import type { SecondTenant } from "./second-tenant.ts";
 
 const OPERATORS = { hutch: HutchOperator, sidecar: SidecarOperator, etcd: EtcdOperator } as const;
 const WARMUP_SECONDS = 15;
+/** The phases without a fault. In this order, a drift of the machine favours neither. */
+const TURNS = [ALONE, BESIDE, BESIDE, ALONE, ALONE, BESIDE, BESIDE, ALONE];
+const TURN_SECONDS = 20;
 
 export interface Plan extends Site {
   readonly stores: readonly (keyof typeof OPERATORS)[];
@@ -43,6 +47,9 @@ async function measure(stores: Plan["stores"], faults: readonly Fault[]): Promis
   const sides: Side[] = [];
   for (const store of stores) sides.push(await begin(store));
   await wait(WARMUP_SECONDS);
+  const second = sides.find(({ operator }) => operator.secondTenant)?.operator.secondTenant;
+  if (second) await compareTenants(sides, second);
+  second?.start();
   for (const fault of faults) {
     tell(`${fault.name} begins`);
     const [startMs, idleBeforeMs] = [performance.now(), idleMs()];
@@ -50,8 +57,20 @@ async function measure(stores: Plan["stores"], faults: readonly Fault[]): Promis
     const idleCores = (idleMs() - idleBeforeMs) / (performance.now() - startMs);
     tell(`${fault.name} is over; ${idleCores.toFixed(2)} of ${cpus().length} cores were idle`);
   }
+  await second?.stop();
   tell("checking the acknowledged writes");
   return Promise.all(sides.map(finish));
+}
+
+/** The time in which the second tenant's last calls end counts as beside it. */
+async function compareTenants(sides: readonly Side[], second: SecondTenant): Promise<void> {
+  tell("measuring without and with the second tenant");
+  for (const phase of ["warm-up", ...TURNS]) {
+    for (const { input } of sides) input.write(`${phase}\n`);
+    if (phase !== ALONE) second.start();
+    await wait(TURN_SECONDS);
+    await second.stop();
+  }
 }
 
 async function begin(store: keyof typeof OPERATORS): Promise<Side> {
@@ -65,6 +84,7 @@ async function begin(store: keyof typeof OPERATORS): Promise<Side> {
   const { stdin, stdout } = spawn("node", words, {
     stdio: ["pipe", "pipe", "inherit"],
     detached: true,
+    env: { ...process.env, BENCH_TOKEN: operator.token },
   });
   const output = createInterface({ input: stdout })[Symbol.asyncIterator]();
   const side: Side = { store, operator, input: stdin, output, courses: new Map() };
@@ -104,10 +124,12 @@ async function strike({ store, operator, input, courses }: Side, fault: Fault): 
 async function finish(side: Side): Promise<Result> {
   const { store, operator, input, courses } = side;
   input.end();
-  const result: Result = { store, courses, ...JSON.parse(await nextLine(side)) };
+  const secondCounts = operator.secondTenant?.counts;
+  const result: Result = { store, courses, secondCounts, ...JSON.parse(await nextLine(side)) };
   await operator.stop();
-  const { lostKeys, unreadableCount, counters } = result;
-  if (lostKeys.length + unreadableCount + (counters?.countedTwiceCount ?? 0) > 0)
+  const { lostKeys, unreadableCount, counters, watched } = result;
+  const missedCount = watched?.missedKeys.length ?? 0;
+  if (lostKeys.length + unreadableCount + missedCount + (counters?.countedTwiceCount ?? 0) > 0)
     process.exitCode = 1;
   return result;
 }

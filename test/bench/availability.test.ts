@@ -64,6 +64,15 @@ test.each(["fails before", "fails after"] as const)(
   },
 );
 
+test("Ledger finds a write that a watch has not delivered, also if it has delivered an earlier one", async () => {
+  for (let at = 0; at < WRITES; at++) {
+    const store = new FaultyStore("drops", at);
+    const ledger = await used(store);
+    const delivered = new Map([...store.values].map(([key, value]) => [key, [value]]));
+    expect(ledger.missingFrom(delivered)).toEqual([store.faultyKey]);
+  }
+});
+
 test("Ledger fails a read of siblings or of nothing, and counts the keys that it cannot check", async () => {
   const store = new FaultyStore("drops", Infinity);
   const ledger = await used(store);
