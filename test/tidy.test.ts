@@ -186,6 +186,7 @@ describe("bugs that are planted to see that they are found (test/planted/bugs.ts
             AbortController: "readonly",
             Blob: "readonly",
             process: "readonly",
+            ReadableStream: "readonly",
             Request: "readonly",
             Response: "readonly",
             TextDecoder: "readonly",

@@ -1255,10 +1255,12 @@ class RenderAwareReads extends RecentReads {
 var KEY_WORDS = 4;
 var WARNINGS_MAX = 16;
 var IS_WORKERD = "WebSocketPair" in globalThis;
+var IS_BUN = globalThis.process?.versions?.bun !== undefined;
 var webPlatform = {
   send: (url, request) => fetch(url, { ...request, ...pastProxy(url), ...pastNextCache(request, newIdempotencyKey) }),
   sendWhole: isBrowser() ? sendAndTell : undefined,
   mayResend,
+  preventResend: IS_BUN ? streamBody : undefined,
   fetchLimit: fetchLimitOf(),
   atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
   warn,
@@ -1272,18 +1274,36 @@ var webPlatform = {
   },
   newIdempotencyKey
 };
-function mayResend({ method, keepalive }) {
+function mayResend({ method, keepalive, body }) {
   if ("Deno" in globalThis)
     return true;
-  const isBun = globalThis.process?.versions?.bun !== undefined;
-  return isBun && keepalive !== false && (method === "PUT" || method === "DELETE");
+  const isIdempotent = method === "PUT" || method === "DELETE";
+  return IS_BUN && isIdempotent && keepalive !== false && !(body instanceof ReadableStream);
+}
+function streamBody(request) {
+  const headers = request.headers;
+  const given = request.body;
+  if (typeof given === "string")
+    headers["Content-Type"] ??= "text/plain;charset=utf-8";
+  const body = given?.length ? given : request.method === "DELETE" ? "{}" : "";
+  const bytes = typeof body === "string" ? utf8(body) : body;
+  if (bytes.length > 0)
+    headers["Content-Length"] = `${bytes.length}`;
+  const source = {
+    type: "direct",
+    pull(sink) {
+      sink.write(bytes);
+      sink.end();
+    }
+  };
+  Object.assign(request, { body: new ReadableStream(source), duplex: "half" });
 }
 function fetchLimitOf() {
   if (isBrowser())
     return { count: 6, name: "HTTP/1.1", isPerNode: true };
-  const { process: runtime } = globalThis;
-  if (runtime?.versions?.bun === undefined)
+  if (!IS_BUN)
     return;
+  const runtime = globalThis.process;
   const name = "BUN_CONFIG_MAX_HTTP_REQUESTS";
   return { count: Number(runtime.env[name]) || 256, name, isPerNode: false };
 }
@@ -2589,7 +2609,8 @@ class Upload {
       ...UNREPEATED,
       headers,
       body: this.#stream(),
-      duplex: "half"
+      duplex: "half",
+      timeout: false
     };
     return init;
   }
@@ -3528,6 +3549,7 @@ var SLOW_MS_MIN = 250;
 var LATENCY_WEIGHT = 1 / 16;
 var HEDGES_MAX = 2;
 var BODY_SILENT_MS_MAX = 1000;
+var LONG_SILENT_MS_MAX = 1000;
 var FEW = 4;
 var MOVE_MS_MIN = 1000;
 var NODE_TIMEOUT_MS = 2000;
@@ -3543,8 +3565,11 @@ class Attempts {
   #hedges;
   #usualMs = [0, 0];
   #outboxes = new Map;
-  constructor(options) {
+  #recognition;
+  #probed = new Set;
+  constructor(options, recognition) {
     this.#options = options;
+    this.#recognition = recognition;
     this.#hedges = new RetryBudget(options.platform.nowMs());
   }
   get token() {
@@ -3565,7 +3590,8 @@ class Attempts {
     const race = new Race;
     const beginMs = clock.spentMs;
     const idleMs = idleTimeOf(running, first, race.all);
-    const waitedMs = running.isTotal ? () => clock.spentMs - beginMs : idleMs;
+    const isLong = call.kind === "long";
+    const waitedMs = running.isTotal && !isLong ? () => clock.spentMs - beginMs : idleMs;
     const stallMs = Math.min(BODY_SILENT_MS_MAX, budgetMs / 4);
     this.#hedges.pay();
     return clock.wait((resolve, reject) => {
@@ -3616,6 +3642,8 @@ class Attempts {
           call.turn?.moved(this.#options.platform.nowMs() - ms);
         else if (idleMs() < clock.spentMs - beginMs)
           onProgress(idleMs());
+        if (isLong)
+          return Math.min(budgetMs - ms, this.#keepHearing(first, ms, budgetMs));
         if (budgetMs === Infinity && !this.#mayRepeat(running))
           return Infinity;
         return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
@@ -3623,6 +3651,19 @@ class Attempts {
       send(first, false);
       return { check, cancel: (reason) => race.cancel(reason) };
     });
+  }
+  #keepHearing(node, silentMs, budgetMs) {
+    const { platform } = this.#options;
+    const dueMs = Math.min(LONG_SILENT_MS_MAX, budgetMs / 4);
+    if (silentMs >= dueMs && !this.#probed.has(node)) {
+      this.#probed.add(node);
+      probe(platform, `${node.url}/healthz`).then((response) => {
+        this.#probed.delete(node);
+        if (response?.headers.has("X-Node"))
+          node.health.heardMs = platform.nowMs();
+      });
+    }
+    return Math.min(SLOW_MS_MIN, dueMs);
   }
   #mayRepeat({ call }) {
     const { pool, isRetryingProblems } = this.#options;
@@ -3711,9 +3752,8 @@ class Attempts {
       if (response)
         return response;
     }
-    if (call.isWrite && platform.mayResend?.(init)) {
-      if (node.health.state !== "up" || node.id === "" && !respondingUrls.get(node.url))
-        init.keepalive = false;
+    if (call.isWrite && !outgoing && platform.mayResend?.(init)) {
+      this.#limitResending(running, node, init);
       running.mayBeResent = platform.mayResend(init);
     }
     const controller = new AbortController;
@@ -3726,6 +3766,14 @@ class Attempts {
     const own = call.isSmall && platform.sendSmall?.(node.url, request.path, init, onBegin);
     const send = () => (outgoing ?? platform).send(addressOf(node.url, request), init);
     return own || (call.isSmall && (!isHedge || pool.size === 1) ? inRoom(platform, send) : send());
+  }
+  #limitResending({ call, request }, node, init) {
+    const { preventResend } = this.#options.platform;
+    const isOnce = call.isNeverResent || !this.#recognition.isRepeatable(request);
+    if (isOnce && preventResend)
+      return preventResend(init);
+    if (isOnce || node.health.state !== "up" || node.id === "" && !respondingUrls.get(node.url))
+      init.keepalive = false;
   }
   #headers({ call, request, isChosen, isUncertain }, budgetMs) {
     const isFirst = request.hasNewKey && !isUncertain;
@@ -3740,10 +3788,12 @@ class Attempts {
     };
   }
 }
-function idleTimeOf({ clock, outgoing, bodyBytes }, { health }, all) {
+function idleTimeOf({ call, clock, outgoing, bodyBytes }, { health }, all) {
   const restBytes = health.state === "down" ? 0 : bodyBytes - BODY_BYTES_MAX2;
   const sendingUntilMs = clock.spentMs + restBytes / PRESUMED_BYTES_PER_MS;
   return clock.idleTime(() => {
+    if (call.kind === "long")
+      return Math.max(health.heardMs, outgoing?.movedMs ?? -Infinity);
     if (outgoing)
       return outgoing.movedMs;
     if (clock.spentMs < sendingUntilMs)
@@ -4001,7 +4051,7 @@ function isAwayOrBusy(thrown) {
 }
 
 // src/client/operations/watching.ts
-var SILENT_MS = 1e4;
+var WATCH_SILENT_MS = 1e4;
 var PAUSE_MS_MIN = 100;
 var PAUSE_MS_MAX = 5000;
 var CUTS_MAX = 3;
@@ -4085,7 +4135,7 @@ async function* linesIn(body, platform, signal) {
   let rest = "";
   try {
     for (;; ) {
-      const stopAlarm = platform.alarm(SILENT_MS, cancel);
+      const stopAlarm = platform.alarm(WATCH_SILENT_MS, cancel);
       const { done, value } = await reader.read().finally(stopAlarm);
       signal?.throwIfAborted();
       if (done)
@@ -4279,7 +4329,7 @@ class Turn {
 }
 
 // src/client/operations/download.ts
-var SILENT_MS2 = 1e4;
+var SILENT_MS = 1e4;
 var UNREAD_MS_MAX = 5000;
 var SLOTLESS_BYTES_MAX = 1024 * 1024;
 var PAUSE_MS_MIN2 = 100;
@@ -4405,7 +4455,7 @@ class Incoming {
     return wanted;
   }
   async #read() {
-    const { timeoutMs = SILENT_MS2 } = this.#options;
+    const { timeoutMs = SILENT_MS } = this.#options;
     while (this.#isOpen && this.#place < this.#end) {
       try {
         this.#answer ??= await this.#rest();
@@ -4901,6 +4951,10 @@ class Recognition {
   isKnown(bucket) {
     return this.#platform.nowMs() - (this.#durable.get(bucket)?.atMs ?? -Infinity) < KNOWN_MS;
   }
+  isRepeatable(request) {
+    const changes = changesOf(request);
+    return !changes || !!changes.buckets?.every((bucket) => this.isKnown(String(bucket)));
+  }
   async holdsFor({ buckets, authorization }, call) {
     const unknown = [...new Set(buckets)].filter((bucket) => !this.isKnown(String(bucket)));
     if (!buckets || unknown.length > ASKED_MAX)
@@ -4963,7 +5017,8 @@ var SHARES = {
   write: 1,
   lease: 1,
   upload: 1 / 8,
-  job: 1 / 32
+  job: 1 / 32,
+  long: 2
 };
 var BODY_BYTES_TOTAL = 2 * BODY_BYTES_MAX2;
 var RETRY_MS_MAX = 9 * 60000;
@@ -4976,8 +5031,8 @@ class Transport {
   #movedMs = -Infinity;
   constructor(options) {
     this.options = options;
-    this.attempts = new Attempts(options);
     this.recognition = new Recognition(options.platform, this.run.bind(this));
+    this.attempts = new Attempts(options, this.recognition);
     this.#outages = outagesOf(options.platform);
     this.#budget = new RetryBudget(options.platform.nowMs());
   }
@@ -5202,7 +5257,7 @@ function runningOf(request, call, options) {
     call,
     clock: new CallClock(options.platform, call.signal),
     outgoing,
-    bodyBytes: longBytesOf(request),
+    bodyBytes: call.kind === "long" ? 0 : longBytesOf(request),
     timeoutMs,
     isChosen,
     isTotal: !outgoing && (isChosen || call.kind === "lease"),
@@ -5622,7 +5677,7 @@ function callsOf(options) {
   const platform = {
     ...webPlatform,
     ...sendingOf(options, urls),
-    ...hasOwnFetch && { fetchLimit: undefined },
+    ...hasOwnFetch && { fetchLimit: undefined, preventResend: undefined },
     ...options.platform?.send && { mayResend: undefined },
     ...options.platform?.alarm && { atEndOfTurn: undefined },
     ...options.platform

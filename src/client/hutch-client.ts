@@ -154,8 +154,8 @@ function callsOf(options: HutchClientOptions): Calls {
   const platform = {
     ...webPlatform,
     ...sendingOf(options, urls),
-    // Another `fetch` has other limits.
-    ...(hasOwnFetch && { fetchLimit: undefined }),
+    // Another `fetch` has other limits, and may want to read the body.
+    ...(hasOwnFetch && { fetchLimit: undefined, preventResend: undefined }),
     // Another `send` has no connections.
     ...(options.platform?.send && { mayResend: undefined }),
     // Another clock has other turns.

@@ -20,6 +20,9 @@ export interface Clock {
   sleep(delayMs: number): Promise<void>;
 }
 
+/** The part that code needs which only measures and limits durations. */
+export type TimerClock = Pick<Clock, "monoMs" | "after">;
+
 export interface Timer {
   /** Prevents the callback from running. It has no effect if the callback has already run. */
   cancel(): void;

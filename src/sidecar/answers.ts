@@ -17,17 +17,27 @@ export interface NodeAnswer {
   readonly body: Uint8Array | ReadableStream<Uint8Array> | null;
 }
 
-/** Reads a short body within its attempt, so that a broken one is retried. A long one is left unread. */
-export function answerOf(response: Response, method: string): NodeAnswer | Promise<NodeAnswer> {
+/**
+ * Reads a short body within its attempt, so that a broken one is retried. A long one is left unread.
+ *
+ * @param hold makes room for a long body with this length, which is then read too
+ */
+export function answerOf(
+  response: Response,
+  method: string,
+  hold?: (bytes: number) => boolean,
+): NodeAnswer | Promise<NodeAnswer> {
   const { status, headers } = response;
   // The node's connections and allowed origins are not those of the sidecar.
   if (headers.has("Connection"))
     for (const name of ["Connection", "Keep-Alive"]) headers.delete(name);
   if (headers.get(POLICY) === "cross-origin") headers.set(POLICY, RESOURCE_POLICY);
+  // A HEAD may have been sent as a POST. It rejects if that response is broken already.
+  if (method === "HEAD") response.body?.cancel().catch(() => undefined);
   if (method === "HEAD" || status === 204 || status === 304) return { status, headers, body: null };
   const length = Number(headers.get("Content-Length") ?? Infinity);
   if (length === Infinity) headers.delete("Transfer-Encoding");
-  if (length > WHOLE_ANSWER_BYTES_MAX && status < 400)
+  if (length > WHOLE_ANSWER_BYTES_MAX && status < 400 && !(length < Infinity && hold?.(length)))
     return { status, headers, body: response.body };
   return readBytes(response).then((body) => ({ status, headers, body }));
 }

@@ -20,6 +20,7 @@ import { type Incoming, decoded } from "./incoming.ts";
 export type Effect = "read" | "touch" | "overwrite" | "change" | "other";
 
 const NEW_KEY_PATH = /^\/v1\/kv\/[^/]+\/?$/;
+const COMMAND_PATH = /^\/redis\/[^/]+\/./;
 const UNSTORAGE_PATH = /^\/unstorage\/[^/]+\/./;
 const UNSTORAGE_BASE = /(?:[:/]|%3a|%2f)$/i;
 const BUCKET_IN_PATH = /^\/(?:v1\/kv(?:64)?|unstorage)\/([^/]+)/;
@@ -27,8 +28,10 @@ const CONDITIONS = ["if-match", "if-none-match", "if-unmodified-since"];
 
 export function effectOf(incoming: Incoming): Effect {
   const { method, path, named, head } = incoming;
-  // A GET of Upstash can run any command.
-  if (incoming.isRead || method === "OPTIONS") return path.startsWith("/redis/") ? "other" : "read";
+  // A GET of Upstash can run any command, but a node lets it write only with this header.
+  if (incoming.isRead)
+    return COMMAND_PATH.test(path) && head.authorization !== null ? "other" : "read";
+  if (method === "OPTIONS") return "read";
   if (named?.isTouch) return "touch";
   if (method === "PATCH") return named ? "change" : "other";
   if (method === "PUT" || method === "DELETE") {

@@ -3,12 +3,14 @@
  *
  * Invariants:
  * - After an unknown outcome, only a request that is harmless or that the nodes recognise is sent again (`effects.ts`).
- *   Any other has a connection of its own if the runtime would repeat it on a kept one.
+ * - The runtime resends no write by itself. A PUT or DELETE is streamed, and a command in a GET goes as a POST.
+ * - Only a request for one key, and the opening of a watch, have a deadline. Any other, and any with a streamed body,
+ *   ends when its node falls silent.
  * - The caller gets a node's response unchanged, unless that would hide an unknown outcome, or advise a retry with a
  *   key that the caller does not have.
  */
 import { EMPTY_BYTES, utf8Text } from "../base/bytes.ts";
-import { HutchError } from "../base/errors.ts";
+import { type ErrorCode, HutchError } from "../base/errors.ts";
 import { UPLOAD_SILENT_MS } from "../client/operations/upload.ts";
 import { mayMove } from "../client/transport/moving-writes.ts";
 import { READ_ADVICE } from "../client/transport/recognition.ts";
@@ -24,15 +26,28 @@ import {
   isRepeatedByCaller,
   operationsOf,
 } from "./effects.ts";
+import { dismissalOf } from "./dismissal.ts";
 import type { Incoming } from "./incoming.ts";
+import type { LongAnswers } from "./long-answers.ts";
 import type { CallersRequest, Nodes } from "./nodes.ts";
 import type { Tenant } from "./tenants.ts";
 import type { TimedInit } from "./timing.ts";
 
-/** Bun repeats these methods by itself when a kept connection breaks. */
-const RESENT: readonly string[] = ["GET", "HEAD", "OPTIONS", "PUT", "DELETE"];
 /** By default, a node refuses a longer timeout. */
 const TIMEOUT_MS_MAX = 60_000;
+const KEPT_CODES: readonly ErrorCode[] = [
+  "read-timeout",
+  "body-timeout",
+  "overloaded",
+  "rate-limited",
+];
+
+export interface ForwardingOptions {
+  /** Replaces the caller's staleness bound. */
+  readonly allowedMs?: number | undefined;
+  /** Without it, every long response is streamed. */
+  readonly longAnswers?: LongAnswers;
+}
 
 export class Forwarding {
   readonly #nodes: Nodes;
@@ -63,8 +78,7 @@ export class Forwarding {
     this.#hasOwnKey = takesKey && !incoming.hasIdempotencyKey;
   }
 
-  /** @param allowedMs replaces the caller's staleness bound */
-  run(allowedMs?: number): Promise<NodeAnswer> {
+  run({ allowedMs, longAnswers }: ForwardingOptions): Promise<NodeAnswer> {
     const [incoming, body, effect] = [this.#incoming, this.#body, this.#effect];
     const nodes = this.#nodes;
     const { recognition } = nodes.transport;
@@ -75,12 +89,11 @@ export class Forwarding {
       headers["idempotency-key"] = nodes.transport.options.platform.newIdempotencyKey();
     if (isOutgoing(body) && !head.isChunked) headers["content-length"] = `${head.contentLength}`;
     const isKnown = this.#bucket !== undefined && recognition.isKnown(this.#bucket);
-    const isAlone =
-      (effect === "other" || (effect === "change" && !isKnown)) && RESENT.includes(method);
-    let mayHaveBeenResent = false;
+    const isWrite = effect !== "read";
+    const isLong = isOutgoing(body) || !(named || incoming.isWatch);
     const request: CallersRequest = {
       authorization: head.authorization,
-      method: method as WireRequest["method"], // a node refuses the others
+      method: incoming.isRead && isWrite ? "POST" : (method as WireRequest["method"]), // a node refuses the others
       path: incoming.target,
       body,
       hasNewKey: this.#hasOwnKey || head.isFirstAttempt,
@@ -88,54 +101,54 @@ export class Forwarding {
         init.timing = incoming.timing;
         // The transport's own way would drop the empty ones.
         Object.assign(init.headers!, headers); // `requestInit` has made them
-        if (isAlone) init.keepalive = false;
-        // A refusal may be that of the runtime's second request, after a first one that was applied.
-        if (mayHaveBeenResent) delete (init.headers as Record<string, string>)["X-Attempt"];
-        mayHaveBeenResent ||= !isAlone && RESENT.includes(method);
       },
       changes: () => this.#changes(),
       onUncertain: (error) => this.#beforeRepeat(error),
     };
-    const isWrite = effect !== "read";
+    const isPlain = (method === "PUT" || method === "DELETE") && !isConditional(incoming);
     const call: TransportCall = {
       isWrite,
       owners: named ? nodes.ownersOf(named, isWrite) : namedNodeOf(incoming),
-      timeoutMs: this.#timeoutMs(headers),
+      timeoutMs: this.#timeoutMs(headers, isLong),
+      kind: isLong ? "long" : undefined,
       signal: incoming.signal,
       tenant: this.#tenant,
       isSmall: named !== undefined && !isOutgoing(body),
-      mayMove:
-        effect === "touch" ||
-        (isKnown &&
-          mayMove(body, head.consistency, RESENT.includes(method) && !isConditional(incoming))),
+      mayMove: effect === "touch" || (isKnown && mayMove(body, head.consistency, isPlain)),
+      isNeverResent: true,
       isOnce: effect === "other",
     };
-    return nodes.transport
-      .run(request, call, (response) => this.#read(response))
+    const answer = nodes.transport
+      .run(request, call, (response) => this.#read(response, isWrite ? undefined : longAnswers))
       .catch((thrown: unknown) => this.#afterFailure(thrown));
+    return isLong || (call.timeoutMs ?? 0) > TIMEOUT_MS_MAX ? incoming.patiently(answer) : answer;
   }
 
   /** The transport tells each node its share of the time. A timeout that it cannot divide is passed on as it is. */
-  #timeoutMs(headers: Record<string, string>): number | undefined {
+  #timeoutMs(headers: Record<string, string>, isLong: boolean): number | undefined {
     const { timeout, timeoutMs } = this.#incoming;
-    const isStreamed = isOutgoing(this.#body);
-    const isLong = timeoutMs !== undefined && timeoutMs > TIMEOUT_MS_MAX;
-    if (timeout !== undefined && (timeoutMs === undefined || isLong || isStreamed))
-      headers["X-Timeout"] = timeout;
-    if (isLong) this.#incoming.allowSilence(0);
-    return isStreamed ? Math.max(UPLOAD_SILENT_MS, timeoutMs ?? 0) : timeoutMs;
+    const isDivided = !isLong && timeoutMs !== undefined && timeoutMs <= TIMEOUT_MS_MAX;
+    if (timeout !== undefined && !isDivided) headers["X-Timeout"] = timeout;
+    return isOutgoing(this.#body) ? Math.max(UPLOAD_SILENT_MS, timeoutMs ?? 0) : timeoutMs;
   }
 
   /** Throws the problems that another attempt may overcome, and those that must not hide an unknown outcome. */
-  #read(response: Response): NodeAnswer | Promise<NodeAnswer> {
+  #read(response: Response, longAnswers?: LongAnswers): NodeAnswer | Promise<NodeAnswer> {
     const { status, headers } = response;
     this.#tenant.noteResponse(status, this.#effect === "read" && !!this.#incoming.named);
     if (this.#bucket !== undefined) this.#nodes.transport.recognition.note(this.#bucket, headers);
-    const isPassing = status >= 500 || status === 408 || status === 429;
+    // A streamed body comes at the caller's pace, which another node would refuse too.
+    const isPassing =
+      status >= 500 || status === 429 || (status === 408 && !isOutgoing(this.#body));
     if (isPassing || (this.#isUncertain && status >= 400)) return this.#refuse(response);
     const isBatch = this.#effect === "change" && this.#bucket === undefined && status === 200;
     if (isBatch && (this.#isUncertain || this.#hasOwnKey)) return this.#readResults(response);
-    return answerOf(response, this.#incoming.method);
+    const incoming = this.#incoming;
+    return answerOf(
+      response,
+      incoming.method,
+      longAnswers && ((bytes) => longAnswers.hold(incoming, bytes)),
+    );
   }
 
   /** Long results are streamed as they are, unless they may have the outcome of a write. */
@@ -180,6 +193,8 @@ export class Forwarding {
 
   #afterFailure(thrown: unknown): NodeAnswer {
     if (!(thrown instanceof RequestError)) throw thrown;
+    const dismissal = dismissalOf(this.#incoming, thrown, this.#nodes.transport.options.platform);
+    if (dismissal) return dismissal;
     const [answer, refusal] = this.#refusal ?? [];
     const isUnknown = this.#effect !== "read" && mayBeApplied(thrown);
     // The transport copies an error to add to its message, and changes its code if it hides an unknown outcome.
@@ -214,6 +229,5 @@ function mayBeApplied({ code, retry, status }: RequestError): boolean {
 
 /** For a request that has had no effect. The transport has codes that REST does not know. */
 function ownRefusal({ code, message }: RequestError): HutchError {
-  const isKept = code === "read-timeout" || code === "overloaded" || code === "rate-limited";
-  return new HutchError(isKept ? code : "unavailable", message);
+  return new HutchError(KEPT_CODES.includes(code) ? code : "unavailable", message);
 }

@@ -4,6 +4,7 @@ import { base64url, fromBase64url, utf8Text } from "../base/bytes.ts";
 import { percentText } from "../base/encoding/percent-text.ts";
 import { HutchError, attempt } from "../base/errors.ts";
 import { parseDurationMs } from "../base/text/spellings.ts";
+import { PATIENCE_SECONDS } from "../http/request/large-answers.ts";
 import { type HttpServer, RequestContext } from "../http/request/request-context.ts";
 import { Query } from "../http/text/query.ts";
 import { Timing } from "./timing.ts";
@@ -31,6 +32,7 @@ export class Incoming extends RequestContext {
   /** `undefined` on the other routes, and for a bucket or key that a node will refuse. */
   readonly named: NamedKey | undefined;
   readonly timing: Timing = new Timing();
+  #isPatient = false;
 
   constructor(request: Request, server: Partial<HttpServer> | undefined) {
     super("", request, server);
@@ -41,11 +43,28 @@ export class Incoming extends RequestContext {
     return this.method === "GET" || this.method === "HEAD";
   }
 
-  /** The path and the query. `fetch` would cut them at a `#`, which a node takes for a part of the query. */
+  get isWatch(): boolean {
+    return this.path.startsWith("/v1/watch/");
+  }
+
+  /** A health check may come without a `Host`, and its URL then begins with the path. */
+  override get path(): string {
+    return this.url.slice(Math.max(this.pathStart, 0), this.pathEnd);
+  }
+
+  /**
+   * The path and the query, which `fetch` sends as they are. It would merge the slashes at their start, and cut them at
+   * a `#`, which a node takes for a part of the query.
+   */
   get target(): string {
+    const target = this.url.slice(Math.max(this.pathStart, 0));
+    if (target.startsWith("//"))
+      throw new HutchError(
+        "no-such-route",
+        `Cannot find "${this.path.slice(0, 64)}": no such route; begin the path with one slash`,
+      );
     if (this.url[this.pathEnd] === "#")
       throw new HutchError("bad-key-encoding", 'Cannot read the key: "#" is not percent-encoded');
-    const target = this.url.slice(this.pathStart);
     return this.hasQuery ? target.replaceAll("#", "%23") : target;
   }
 
@@ -82,6 +101,22 @@ export class Incoming extends RequestContext {
       if (!OWN_HEADERS.has(name)) headers[name] = value;
     });
     return headers;
+  }
+
+  /** Keeps the caller's connection open for as long as `work` takes, which has to notice a silent node by itself. */
+  async patiently<Result>(work: Promise<Result>): Promise<Result> {
+    this.allowSilence(0);
+    this.#isPatient = true;
+    try {
+      return await work;
+    } finally {
+      this.#isPatient = false;
+      this.allowSilence(PATIENCE_SECONDS);
+    }
+  }
+
+  override allowSilence(seconds: number): void {
+    if (!this.#isPatient) super.allowSilence(seconds);
   }
 
   /** Only the nodes check tokens. */

@@ -21,8 +21,10 @@ export const TENANTS_BYTES_MAX: number = 4 * 1024 * 1024;
 export const PREFIXES_MAX: number = 16;
 /** A longer request body is streamed, and is not sent again once this much of it has gone to a node. */
 export const BODY_BYTES_MAX: number = 1024 * 1024;
-/** A longer response is streamed, and is not kept as a hot key. */
+/** A longer response is not kept as a hot key. It is streamed unless it is that of a read, and has a length. */
 export const WHOLE_ANSWER_BYTES_MAX: number = 256 * 1024;
+/** The longer responses that are read whole, together. A further one is streamed, and so loses its length. */
+export const LONG_ANSWERS_BYTES_MAX: number = 64 * 1024 * 1024;
 /** A hot key is read again after this time, whatever its bound, so that a node checks its token. */
 export const HOT_MS_MAX: number = 5000;
 /** The mean time between two readings of the ring. */

@@ -11,15 +11,18 @@ import { TIMEOUT_MS_DEFAULT } from "../client/transport/transport.ts";
 import type { WireRequest } from "../client/wire/wire.ts";
 import { Cors } from "../http/gate/cors.ts";
 import { Guard } from "../http/gate/guard.ts";
+import { ClientAborted } from "../http/request/body-reader.ts";
+import { DEFAULT_HTTP_LIMITS, type HttpLimits } from "../http/request/limits.ts";
 import type { HttpServer } from "../http/request/request-context.ts";
 import { causeFields, restCodeOf } from "../http/text/problem.ts";
 import { Admission } from "./admission.ts";
 import { type NodeAnswer, ownHeaders, ownProblem, responseOf } from "./answers.ts";
-import { bodyOf, keptBytesOf } from "./bodies.ts";
+import { Bodies, keptBytesOf } from "./bodies.ts";
 import { type Effect, effectOf } from "./effects.ts";
 import { Forwarding, namedNodeOf } from "./forwarding.ts";
 import { HotKeys } from "./hot-keys.ts";
 import { Incoming } from "./incoming.ts";
+import { LongAnswers } from "./long-answers.ts";
 import { Nodes, type NodesOptions } from "./nodes.ts";
 import { Outage } from "./outage.ts";
 import { RequestTimes, type TimesOptions } from "./request-times.ts";
@@ -32,6 +35,8 @@ export interface SidecarOptions extends NodesOptions, TimesOptions {
   /** The names that callers may use, besides the loopback ones. */
   readonly hosts: readonly string[];
   readonly origins: readonly string[];
+  /** Only those on slow callers apply. Default: as at a node. */
+  readonly limits?: HttpLimits;
 }
 
 const CHANGES_BUCKET = /^\/v1\/(?:buckets|restore)\//;
@@ -44,25 +49,30 @@ export class Sidecar {
   readonly #cors: Cors | undefined;
   readonly #nodes: Nodes;
   readonly #hotKeys: HotKeys;
-  readonly #streams = new Streams();
+  readonly #streams: Streams;
   readonly #admission: Admission;
+  readonly #bodies: Bodies;
+  readonly #longAnswers: LongAnswers;
   readonly #metrics: SidecarMetrics;
   readonly #times: RequestTimes;
   readonly #stopping = new AbortController();
 
   constructor(options: SidecarOptions) {
-    const { hosts, origins, platform } = options;
+    const { hosts, origins, platform, limits = DEFAULT_HTTP_LIMITS } = options;
     const nodes = new Nodes(options);
     this.#options = options;
     this.#guard = new Guard(hosts, origins);
     this.#cors = origins.length > 0 ? new Cors(origins) : undefined;
     this.#nodes = nodes;
+    this.#streams = new Streams(platform);
     this.#admission = new Admission(options);
+    this.#bodies = new Bodies(platform, this.#admission, limits);
+    this.#longAnswers = new LongAnswers(platform, limits);
     const [tenants, outage] = [this.#admission.tenants, new Outage(nodes, platform)];
     this.#hotKeys = new HotKeys(platform, tenants, outage, async (incoming, allowedMs) => {
       const tenant = this.#admission.enter(incoming);
       try {
-        return await new Forwarding(this.#nodes, incoming, tenant, "read").run(allowedMs);
+        return await new Forwarding(this.#nodes, incoming, tenant, "read").run({ allowedMs });
       } finally {
         this.#admission.leave(incoming, tenant);
       }
@@ -118,7 +128,7 @@ export class Sidecar {
       if (hot instanceof Promise) return this.#awaitHot(incoming, hot);
       return hot ?? (incoming.named ? undefined : this.#own(incoming)) ?? this.#forward(incoming);
     } catch (thrown) {
-      return this.#problem(incoming, thrown);
+      return this.#bodies.refuse(incoming, this.#problem(incoming, thrown));
     }
   }
 
@@ -183,21 +193,23 @@ export class Sidecar {
     const dropWritten = (): void =>
       this.#hotKeys.written(() => (written ??= writtenBy(incoming, body, outcome)));
     try {
-      body =
-        bytes === 0
-          ? undefined
-          : await bodyOf(incoming, this.#nodes.transport.options.platform, effect !== "other");
-      const answer = await new Forwarding(this.#nodes, incoming, tenant, effect, body).run();
+      const longAnswers = this.#longAnswers;
+      const answer = await this.#bodies.use(incoming, tenant, effect, (given) => {
+        body = given;
+        return new Forwarding(this.#nodes, incoming, tenant, effect, body).run({ longAnswers });
+      });
       outcome = answer;
       // The caller must not send its next request on a connection that is about to end.
-      if (this.#stopping.signal.aborted) answer.headers.set("Connection", "close");
+      if (this.#stopping.signal.aborted || answer.status === 408)
+        answer.headers.set("Connection", "close");
+      if (answer.body instanceof Uint8Array) longAnswers.pace(incoming, answer.body.length);
       if (!(answer.body instanceof ReadableStream)) return responseOf(answer);
       const onMove = effect === "other" ? dropWritten : undefined;
       return responseOf(this.#streamed(incoming, tenant, answer, onMove));
     } catch (thrown) {
       const problem = this.#problem(incoming, thrown);
       outcome = { status: problem.status };
-      return problem;
+      return this.#bodies.refuse(incoming, problem);
     } finally {
       this.#admission.leave(incoming, tenant);
       this.#admission.release(tenant, bytes);
@@ -215,24 +227,21 @@ export class Sidecar {
     onMove?: () => void,
   ): NodeAnswer {
     const isEndless =
-      incoming.path.startsWith("/v1/watch/") ||
+      incoming.isWatch ||
       (!incoming.named && answer.headers.get("Content-Type") === "text/event-stream");
     const onEnd = this.#admission.openStream(incoming, tenant);
+    const onSilent = (): void =>
+      this.#nodes.pool.brokeOff(answer.headers.get("X-Node") ?? "", this.#options.platform.nowMs());
+    const events = isEndless ? { onEnd, onSilent } : { onEnd, onMove };
     const source = answer.body as ReadableStream<Uint8Array>; // the caller has checked it
-    const body = this.#streams.pass(
-      incoming,
-      source,
-      isEndless,
-      onEnd,
-      isEndless ? undefined : onMove,
-    );
-    return { ...answer, body };
+    return { ...answer, body: this.#streams.pass(incoming, source, events) };
   }
 
   #problem(incoming: Incoming, thrown: unknown): Response {
     const { platform, logger } = this.#options;
     // Nobody reads it.
-    if (incoming.signal.aborted) return new Response(null, { status: 499 });
+    if (incoming.signal.aborted || thrown instanceof ClientAborted)
+      return new Response(null, { status: 499 });
     const [id, code] = [platform.newIdempotencyKey(), restCodeOf(thrown)];
     if (code === "internal")
       logger.error("request_failed", { requestId: id, ...causeFields(thrown) });

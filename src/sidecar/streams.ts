@@ -2,29 +2,50 @@
  * The responses that are being streamed to callers. A piece is taken from the node when the caller can accept one.
  *
  * Invariant: if one side breaks, the other is aborted, so a partial response never looks complete.
+ *
+ * A node sends something on a watch every few seconds. One timer breaks those on which it has fallen silent, and is off
+ * while there are none.
  */
-import { whenAborted } from "../client/platform/platform.ts";
+import { WATCH_SILENT_MS } from "../client/operations/watching.ts";
+import { type Platform, whenAborted } from "../client/platform/platform.ts";
 import type { Incoming } from "./incoming.ts";
 
 /** As on a node, a caller that reads nothing for this long is disconnected. */
 const SILENCE_SECONDS = 120;
+const SWEEP_MS = 1000;
+
+/** A stream that has no end of its own. */
+interface Endless {
+  /** When its node was asked for the piece that is pending. */
+  askedMs: number;
+  readonly abort: () => void;
+  readonly onSilent: () => void;
+}
+
+export interface StreamEvents {
+  /** Is called once, however the stream ends. */
+  readonly onEnd: () => void;
+  /** Marks a stream without an end, and is called if that is broken because of its node's silence. */
+  readonly onSilent?: (() => void) | undefined;
+  /** Is called before each piece is passed on, and at the end. */
+  readonly onMove?: (() => void) | undefined;
+}
 
 export class Streams {
   count: number = 0;
-  /** The functions that abort the streams which have no end of their own. */
-  readonly #endless = new Set<() => void>();
+  readonly #platform: Platform;
+  readonly #endless = new Set<Endless>();
+  #stopSweeps: (() => void) | undefined;
   #isStopping = false;
 
-  /**
-   * @param onEnd is called once, however the stream ends
-   * @param onMove is called before each piece is passed on, and at the end
-   */
+  constructor(platform: Platform) {
+    this.#platform = platform;
+  }
+
   pass(
     incoming: Incoming,
     source: ReadableStream<Uint8Array>,
-    isEndless: boolean,
-    onEnd: () => void,
-    onMove?: () => void,
+    { onEnd, onSilent, onMove }: StreamEvents,
   ): ReadableStream<Uint8Array> {
     const reader = source.getReader();
     let controller!: ReadableStreamDefaultController<Uint8Array>;
@@ -34,7 +55,7 @@ export class Streams {
       isOpen = false;
       this.count--;
       onEnd();
-      this.#endless.delete(abort);
+      if (endless) this.#forget(endless);
       stopListening();
       onMove?.();
       // It rejects if the node's side is the broken one.
@@ -45,8 +66,10 @@ export class Streams {
       if (isOpen) controller.error(undefined);
       end();
     };
+    const endless = onSilent && { askedMs: Infinity, abort, onSilent };
     const pass = ({ value }: { readonly value?: Uint8Array | undefined }): void => {
       if (!isOpen) return;
+      if (endless) endless.askedMs = Infinity;
       if (value === undefined) {
         end();
         return controller.close();
@@ -56,20 +79,40 @@ export class Streams {
     };
     const stream = new ReadableStream<Uint8Array>({
       start: (given) => void (controller = given),
-      pull: () => reader.read().then(pass, abort),
+      pull: () => {
+        if (endless) endless.askedMs = this.#platform.nowMs();
+        return reader.read().then(pass, abort);
+      },
       cancel: end,
     });
     const stopListening = whenAborted(incoming.signal, abort);
     this.count++;
-    if (isEndless) this.#endless.add(abort);
+    if (endless && this.#endless.add(endless).size === 1) this.#sweepLater();
     incoming.allowSilence(SILENCE_SECONDS);
-    if (incoming.signal.aborted || (isEndless && this.#isStopping)) abort();
+    if (incoming.signal.aborted || (endless && this.#isStopping)) abort();
     return stream;
   }
 
   /** Breaks the watches, whose callers then resume them. */
   stop(): void {
     this.#isStopping = true;
-    for (const abort of this.#endless) abort();
+    for (const { abort } of this.#endless) abort();
+  }
+
+  #forget(endless: Endless): void {
+    this.#endless.delete(endless);
+    if (this.#endless.size === 0) this.#stopSweeps?.();
+  }
+
+  #sweepLater(): void {
+    this.#stopSweeps = this.#platform.alarm(SWEEP_MS, () => {
+      this.#sweepLater();
+      const sinceMs = this.#platform.nowMs() - WATCH_SILENT_MS;
+      for (const { askedMs, abort, onSilent } of this.#endless) {
+        if (askedMs > sinceMs) continue;
+        onSilent();
+        abort();
+      }
+    });
   }
 }

@@ -28,7 +28,7 @@ const hangingUp = (arrived: string[]) =>
 const keyIn = (head: string): string => /^idempotency-key: (\S+)/im.exec(head)?.[1] ?? "";
 
 test.each<[string, (client: HutchClient) => Promise<unknown>]>([
-  ["PUT", (client) => client.bucket("demo").put("k", 1, { ifNoneMatch: "*" })],
+  ["PUT", (client) => client.bucket("demo").put("k", 1)],
   ["DELETE", (client) => client.bucket("demo").delete("k")],
 ])("%s with retries: 0 arrives again under the same key", async (method, write) => {
   const arrived: string[] = [];
@@ -44,6 +44,48 @@ test.each<[string, (client: HutchClient) => Promise<unknown>]>([
   const [, first, second, again] = arrived.map(keyIn);
   expect(second).toMatch(/^\w{16,}$/);
   expect([again, first === second]).toEqual([second!, false]);
+});
+
+test.each<[string, (client: HutchClient) => Promise<unknown>]>([
+  ["PUT", (client) => client.bucket("demo").put("k", 1, { ifNoneMatch: "*" })],
+  ["DELETE", (client) => client.bucket("demo").delete("k", { ifMatch: '"v"' })],
+])("a conditional %s, which a cache would not recognise, arrives once", async (_, write) => {
+  for (const own of [{}, { fetch: (url: string, init: RequestInit) => fetch(url, init) }]) {
+    const arrived: string[] = [];
+    const server = hangingUp(arrived);
+    try {
+      const urls = [`http://127.0.0.1:${server.port}`];
+      const client = new HutchClient({ urls, retries: 0, ...own });
+      const outcomes: unknown[] = [];
+      for (let count = 0; count < 4; count++) {
+        // It leaves a kept connection, unless it gets the one that the last write has left.
+        await (await fetch(urls[0]!)).bytes();
+        outcomes.push(
+          await write(client).then(
+            () => "done",
+            (error) => error.retry,
+          ),
+        );
+      }
+      const keys = arrived.map(keyIn).filter(Boolean);
+      expect([keys.length, new Set(keys).size]).toEqual([4, 4]);
+      expect(outcomes).toEqual(
+        Array(4).fill("fetch" in own ? "done" : "safe-with-idempotency-key"),
+      );
+    } finally {
+      server.stop(true);
+    }
+  }
+});
+
+test("an upload lifts Bun's limit of five minutes", async () => {
+  const sent: RequestInit[] = [];
+  const fetch = async (_: string, init: RequestInit) => {
+    sent.push(init);
+    return new Response(null, { status: 204, headers: { "X-Node": "n1" } });
+  };
+  await new HutchClient({ urls: ["http://n1"], fetch }).bucket("demo").upload("k", new Blob(["v"]));
+  expect(sent).toMatchObject([{ timeout: false }]);
 });
 
 test("a failed write of a batch is not called safe after an attempt without a response", async () => {

@@ -4,10 +4,11 @@ import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BunClock } from "../../src/bun/clock/clock.ts";
-import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-server.ts";
+import { startHttpServer } from "../../src/bun/socket/http-server.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
+import { type Front, startBehindSidecar } from "../sidecar/through.ts";
 import { FakeAdmin } from "../support/fakes/fake-admin.ts";
 import { KvSpy } from "../support/kv-spy.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
@@ -26,23 +27,11 @@ const REFUSED: readonly (readonly [line: string, type: string, status: number])[
   ["POST /v1/batch", "text/plain", 415],
   ["POST /v1/batch?consistancy=ALL", "application/json", 400],
 ];
-let server: HttpServer;
 
 beforeAll(async () => {
-  const app = createApp({
-    kv,
-    admin: new FakeAdmin(),
-    random: new BunRandom(),
-    clock,
-    logger: silentLogger,
-  });
-  server = startHttpServer({ app, hostname: "127.0.0.1", port: 0, logger: silentLogger });
   for (const size of SIZES) await Bun.write(join(directory, String(size)), new Uint8Array(size));
 });
-afterAll(async () => {
-  await server.stop(0);
-  rmSync(directory, { recursive: true, force: true });
-});
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 /** Each reads lines of `METHOD URL TYPE SIZE`, sends them, and prints the statuses. */
 const PROGRAMS = {
@@ -89,7 +78,18 @@ for line in sys.stdin:
   ],
 } as const;
 
-describe("an early refusal", () => {
+describe.each([
+  ["at a node", startHttpServer, 6],
+  ["through a sidecar", startBehindSidecar, 2],
+])("an early refusal %s", (_, start, filmCount) => {
+  let server: Front;
+  beforeAll(() => {
+    const [admin, random, logger] = [new FakeAdmin(), new BunRandom(), silentLogger];
+    const app = createApp({ kv, admin, random, clock, logger });
+    server = start({ app, hostname: "127.0.0.1", port: 0, logger });
+  });
+  afterAll(() => server.stop(0));
+
   for (const [name, command] of Object.entries(PROGRAMS))
     testUnless(lacking(command[0]))(`reaches ${name}`, async () => {
       const cases = SIZES.flatMap((size) => REFUSED.map((refused) => [...refused, size] as const));
@@ -114,11 +114,11 @@ describe("an early refusal", () => {
     for (const upload of [`curl -sS -T ${film}`, `cat ${film} | curl -sS -T -`])
       for (const expects of ["", "-H Expect:"]) {
         // What is lost is lost by chance.
-        const command = `for i in 1 2 3 4 5 6; do ${upload} ${expects} ${url}; done`;
+        const command = `for i in $(seq ${filmCount}); do ${upload} ${expects} ${url}; done`;
         const program = Bun.spawn(["sh", "-c", command], { stdout: "pipe", stderr: "pipe" });
         const said = (await program.stdout.text()).trim().split("\n");
         expect(`${upload} ${expects}: ${await program.stderr.text()}`).toEndWith(": ");
-        expect(said).toHaveLength(6);
+        expect(said).toHaveLength(filmCount);
         for (const line of said)
           expect(JSON.parse(line).detail).toContain(
             "`hutch buckets set demo --value-bytes-max SIZE`",

@@ -1,8 +1,9 @@
 /**
  * The corpus of malformed, hostile and slow requests, byte by byte against a real server. What the parser
- * beneath answers itself has no body of ours; it must still be refused, and nothing may be written.
+ * beneath answers itself has no body of ours; it must still be refused, and nothing may be written. Each test also runs
+ * through a sidecar.
  */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect } from "bun:test";
 import { connect } from "node:net";
 import { Metrics } from "../../src/base/telemetry/metrics.ts";
 import { utf8 } from "../../src/base/bytes.ts";
@@ -12,16 +13,18 @@ import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
 import { PUT as EMPTY_PUT } from "../harness/parts/one-node.ts";
+import { type Front, withTwins } from "../sidecar/through.ts";
 import { FakeAdmin } from "../support/fakes/fake-admin.ts";
 import { KvSpy } from "../support/kv-spy.ts";
 import { metricsText } from "../../src/base/telemetry/exposition.ts";
 
+const { isSidecar, startServer, describe, test } = await withTwins(import.meta);
 const clock = new BunClock();
 const spy = await KvSpy.start();
 const { kv } = spy;
 const metrics = new Metrics();
 const logged: string[] = [];
-let server: HttpServer;
+let server: Front;
 let slowHeader: Promise<Reply>;
 let slowBody: Promise<Reply>;
 let endless: Promise<Reply>;
@@ -39,8 +42,15 @@ const SILENCE_MS_MAX = 5000;
 /**
  * Sends the parts, `everyMs` apart, and collects what comes back until the server closes or `forMs` have passed. A
  * response that has not begun by then gets `forMs` from its first byte.
+ *
+ * @param last ends the wait as soon as it has come
  */
-function raw(parts: string | readonly string[], forMs = 250, everyMs = 0): Promise<Reply> {
+function raw(
+  parts: string | readonly string[],
+  forMs = 250,
+  everyMs = 0,
+  last?: string,
+): Promise<Reply> {
   const { promise, resolve } = Promise.withResolvers<Reply>();
   const startMs = clock.monoMs();
   let text = "";
@@ -49,7 +59,10 @@ function raw(parts: string | readonly string[], forMs = 250, everyMs = 0): Promi
     resolve({ text, closed, ms: clock.monoMs() - startMs });
     socket.destroy();
   };
-  socket.on("data", (data) => (text += data.toString("latin1")));
+  socket.on("data", (data) => {
+    text += data.toString("latin1");
+    if (last !== undefined && text.includes(last)) finish(false);
+  });
   socket.on("close", () => finish(true));
   socket.on("error", () => finish(true));
   setTimeout(() => {
@@ -100,7 +113,7 @@ beforeAll(() => {
     logger: { ...silentLogger, error: (event) => void logged.push(event) },
     metrics,
   });
-  server = startHttpServer({ app, hostname: "127.0.0.1", port: 0, logger: silentLogger });
+  server = startServer({ app, hostname: "127.0.0.1", port: 0, logger: silentLogger });
   // They take seconds, and run while the others do.
   endless = raw(TOO_MANY_CHUNKS, 9000);
   slowHeader = raw([`GET /v1/kv/demo/a HTTP/1.1\r\n${HOST}X-A: `, ..."a".repeat(20)], 20_000, 1000);
@@ -154,8 +167,10 @@ describe("malformed requests", () => {
     });
     socket.on("close", () => resolve());
     await promise;
-    for (let i = 0; i < 100 && aborted() === countBefore; i++) await clock.sleep(10);
-    expect(aborted()).toBe(countBefore + 1);
+    for (let i = 0; i < (isSidecar ? 10 : 100) && aborted() === countBefore; i++)
+      await clock.sleep(10);
+    // A sidecar passes on a short body only when it is complete.
+    expect(aborted()).toBe(countBefore + (isSidecar ? 0 : 1));
     expect(logged).not.toContain("request_failed");
     expect(spy.writeCount).toBe(before);
   });
@@ -225,7 +240,9 @@ describe("malformed requests", () => {
       for (const head of heads) {
         const statuses = (paths: readonly string[]): Promise<number[]> =>
           Promise.all(
-            paths.map(async (path) => statusOf(await raw(`${method} ${path} ${head}\r\n`))),
+            paths.map(async (path) =>
+              statusOf(await raw(`${method} ${path} ${head}\r\n`, 250, 0, "\r\n")),
+            ),
           );
         expect([head, ...(await statuses(told))]).toEqual([head, 200, 200, 200]);
         for (const status of await statuses(others)) expect([400, 421]).toContain(status);
@@ -258,20 +275,20 @@ describe("malformed requests", () => {
   });
 
   test("a body over the limit is 413 at once, chunked when it ends or has gone on for long enough", async () => {
-    const declared = await raw(`${PUT}Content-Length: 1048577\r\n\r\nabc`, 1000);
+    const declared = await raw(`${PUT}Content-Length: 1048577\r\n\r\nabc`, 1000, 0, "}");
     expect(declared.text).toContain('"code":"value-too-large"');
-    const chunked = await raw(`${TOO_MANY_CHUNKS}0\r\n\r\n`, 1000);
+    const chunked = await raw(`${TOO_MANY_CHUNKS}0\r\n\r\n`, 1000, 0, "}");
     expect(chunked.text).toContain('"code":"value-too-large"');
     expect(statusOf(await endless)).toBe(413);
     const chunk = `10000\r\n${"a".repeat(65_536)}\r\n`;
     const fits = `${PUT}Transfer-Encoding: chunked\r\n\r\n${chunk.repeat(16)}0\r\n\r\n`;
-    expect(statusOf(await raw(fits, 2000))).toBe(204);
+    expect(statusOf(await raw(fits, 2000, 0, "\r\n"))).toBe(204);
   });
 
   test("Expect: 100-continue with too large a length ends in 413, otherwise in the write", async () => {
     const expecting = (length: number): string =>
       `${PUT}Expect: 100-continue\r\nContent-Length: ${length}\r\n\r\n`;
-    const large = await raw(expecting(2_000_000), 1000);
+    const large = await raw(expecting(2_000_000), 1000, 0, "}");
     expect(answersIn(large)).toEqual([100, 413]);
     expect(answersIn(await raw([expecting(1), "x"], 500, 100))).toEqual([100, 204]);
   });
@@ -313,7 +330,12 @@ describe("malformed requests", () => {
     const piece = `${"a".repeat(1024 * 1024)}${SMUGGLED}`;
     const chunk = `${piece.length.toString(16)}\r\n${piece}\r\n`;
     const health = `GET /healthz HTTP/1.1\r\n${HOST}\r\n`;
-    const reply = await raw(`${TOO_MANY_CHUNKS}${chunk.repeat(80)}0\r\n\r\n${health}`, 3000);
+    const reply = await raw(
+      `${TOO_MANY_CHUNKS}${chunk.repeat(80)}0\r\n\r\n${health}`,
+      20_000,
+      0,
+      "HTTP/1.1 200",
+    );
     expect(answersIn(reply)).toEqual([413, 200]);
     expect(spy.writeCount).toBe(before);
   });
@@ -327,7 +349,10 @@ describe("malformed requests", () => {
     const size = SMUGGLED.length.toString(16);
     const chunked = `${bad}Transfer-Encoding: chunked\r\n\r\n${size}\r\n${SMUGGLED}\r\n0\r\n\r\n`;
     const reply = await raw(chunked + health);
-    expect([answersIn(reply)[0], reply.closed]).toEqual([400, true]);
+    // A sidecar has read the body before the node refuses it, so the connection can stay.
+    expect([answersIn(reply), reply.closed]).toEqual(
+      isSidecar ? [[400, 200], false] : [[400], true],
+    );
     expect(spy.writeCount).toBe(before);
   });
 });
@@ -439,20 +464,11 @@ describe("slow requests", () => {
   });
 
   test("of too many slow bodies of one address the younger are cut, and others are served meanwhile", async () => {
-    const guarded = startHttpServer({
-      app: createApp({
-        kv,
-        admin: new FakeAdmin(),
-        random: new BunRandom(),
-        clock,
-        logger: silentLogger,
-        // The older bodies outlast the test, however slow the machine is.
-        limits: { slowBodiesPerAddressMax: 50, bodyGraceMs: 120_000 },
-      }),
-      hostname: "127.0.0.1",
-      port: 0,
-      logger: silentLogger,
-    });
+    // The older bodies outlast the test, however slow the machine is.
+    const limits = { slowBodiesPerAddressMax: 50, bodyGraceMs: 120_000 };
+    const [admin, random, logger] = [new FakeAdmin(), new BunRandom(), silentLogger];
+    const app = createApp({ kv, admin, random, clock, logger, limits });
+    const guarded = startServer({ app, hostname: "127.0.0.1", port: 0, logger }, limits);
     const statuses: number[] = [];
     const sockets = Array.from({ length: 200 }, () => {
       const socket = connect(guarded.port, "127.0.0.1");

@@ -1,10 +1,11 @@
 /** A connection that moves is not silent, in either direction: what is sent or taken at twice the least rate arrives, what stands still does not. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { BunClock } from "../../src/bun/clock/clock.ts";
-import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-server.ts";
+import { startHttpServer } from "../../src/bun/socket/http-server.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
+import { type Front, startBehindSidecar } from "../sidecar/through.ts";
 import { FakeAdmin } from "../support/fakes/fake-admin.ts";
 import { KvSpy } from "../support/kv-spy.ts";
 import { fixture } from "./fixture.ts";
@@ -16,13 +17,16 @@ const LARGE = 12_000_000;
 const clock = new BunClock();
 const { kv } = await KvSpy.start();
 const limits = { bodyBytesPerSecondMin: BYTES_PER_SECOND_MIN, bodyGraceMs: 2000 };
-let server: HttpServer;
+const WAYS = ["at a node", "through a sidecar"] as const;
+let servers: Record<(typeof WAYS)[number], Front>;
 
 beforeAll(async () => {
   const [admin, random] = [new FakeAdmin(), new BunRandom()];
   const app = createApp({ kv, admin, random, clock, logger: silentLogger, limits });
   const options = { app, hostname: "127.0.0.1", port: 0, logger: silentLogger };
-  server = startHttpServer({ ...options, idleTimeout: IDLE_SECONDS });
+  const server = startHttpServer({ ...options, idleTimeout: IDLE_SECONDS });
+  const sidecar = startBehindSidecar({ ...options, idleTimeout: IDLE_SECONDS }, limits);
+  servers = { "at a node": server, "through a sidecar": sidecar };
   await kv.buckets.set("demo", "put", { valueBytesMax: 16 * 1024 * 1024 });
   const put = await fetch(`http://127.0.0.1:${server.port}/v1/kv/demo/large`, {
     method: "PUT",
@@ -30,7 +34,7 @@ beforeAll(async () => {
   });
   expect(put.status).toBe(204);
 });
-afterAll(() => server.stop(0));
+afterAll(() => Promise.all(WAYS.map((way) => servers[way].stop(0))));
 
 interface Connection {
   readonly text: string;
@@ -41,7 +45,7 @@ interface Connection {
 }
 
 /** Takes so many bytes a second; 0 for none at all. */
-async function connect(bytesPerSecond: number, port = server.port): Promise<Connection> {
+async function connect(bytesPerSecond: number, port: number): Promise<Connection> {
   const state = { text: "", bytes: 0, isClosed: false };
   const socket = await Bun.connect({
     hostname: "127.0.0.1",
@@ -84,35 +88,41 @@ describe("at twice the least rate", () => {
     await patient.stop(0);
   });
 
-  test.concurrent("a large value is read to its end", async () => {
-    const client = await connect(2 * BYTES_PER_SECOND_MIN);
+  test.concurrent.each([...WAYS])("a large value is read to its end %s", async (way) => {
+    const client = await connect(2 * BYTES_PER_SECOND_MIN, servers[way].port);
     client.write(head("GET /v1/kv/demo/large"));
     while (client.bytes < LARGE && !client.isClosed) await clock.sleep(50);
     expect(client.bytes).toBeGreaterThanOrEqual(LARGE);
+    expect(client.text.toLowerCase()).toContain(`content-length: ${LARGE}\r\n`);
     client.end();
   });
 
-  test.concurrent("whenever a request begins, its body may come a little later", async () => {
-    const begin = async (delayMs) => {
-      await clock.sleep(delayMs);
-      const client = await connect(Infinity);
-      client.write(head("PUT /v1/kv/demo/late", 1));
-      await clock.sleep(900);
-      client.write("x");
-      while (client.text === "" && !client.isClosed) await clock.sleep(50);
-      client.end();
-      return client.text.slice(0, 12);
-    };
-    // The runtime's steps lie anywhere between these.
-    const begins = Array.from({ length: 8 }, (_, index) => index * 500);
-    expect(await Promise.all(begins.map(begin))).toEqual(begins.map(() => "HTTP/1.1 204"));
-  });
+  test.concurrent.each([...WAYS])(
+    "whenever a request begins %s, its body may come later",
+    async (way) => {
+      const begin = async (delayMs) => {
+        await clock.sleep(delayMs);
+        const client = await connect(Infinity, servers[way].port);
+        client.write(head("PUT /v1/kv/demo/late", 1));
+        await clock.sleep(900);
+        client.write("x");
+        while (client.text === "" && !client.isClosed) await clock.sleep(50);
+        client.end();
+        return client.text.slice(0, 12);
+      };
+      // The runtime's steps lie anywhere between these.
+      const begins = Array.from({ length: 8 }, (_, index) => index * 500);
+      expect(await Promise.all(begins.map(begin))).toEqual(begins.map(() => "HTTP/1.1 204"));
+    },
+  );
 
-  test.concurrent.each([
-    ["PUT /v1/kv/demo/up", "x"],
-    ["POST /v1/batch", " "],
-  ])("%s is taken to its end", async (line, letter) => {
-    const client = await connect(Infinity);
+  test.concurrent.each(
+    WAYS.flatMap((way) => [
+      ["PUT /v1/kv/demo/up", way, "x"] as const,
+      ["POST /v1/batch", way, " "] as const,
+    ]),
+  )("%s is taken to its end %s", async (line, way, letter) => {
+    const client = await connect(Infinity, servers[way].port);
     const pieces = 90;
     const piece = letter.repeat((2 * BYTES_PER_SECOND_MIN) / 10);
     const batch = '{"ops":[]}';

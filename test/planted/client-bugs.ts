@@ -159,6 +159,24 @@ export const CLIENT: readonly PlantedBug[] = [
     ["sidecar/failover.test.ts", "a token that may only write"],
     ["client/transport/recognition", "Authorization: authorization,", ""],
   ),
+  bugOfTest(
+    "condition-resent-by-runtime",
+    "Bun resends a conditional write when its connection breaks, and a cache takes it for a new one.",
+    ["client/repeated-by-the-runtime.test.ts", "which a cache would not recognise"],
+    ["client/transport/attempts", " || !this.#recognition.isRepeatable(request)", ""],
+  ),
+  bugOfTest(
+    "sidecar-write-resent",
+    "Bun resends a write of the sidecar unseen, and the refusal of the second request hides the first.",
+    ["sidecar/failover.test.ts", "whose connection broke"],
+    ["sidecar/forwarding", "isNeverResent: true,", ""],
+  ),
+  bugOfTest(
+    "sidecar-repeats-any-write",
+    "The sidecar repeats a request that no node recognises, such as an increment of Upstash.",
+    ["sidecar/failover.test.ts", "is not repeated, not even by the runtime"],
+    ["sidecar/forwarding", 'if (this.#effect === "other") throw error;', ""],
+  ),
   raceBug(
     "collection-is-a-writer",
     "A handle cannot write a strong key whose tombstone was collected.",

@@ -104,8 +104,8 @@ export const FAILOVER_BUGS: readonly PlantedBug[] = [
     "dismissed-without-id",
     "An event stream that is sent away misses the changes until it reconnects.",
     "http/keys/watch-routes",
-    'const id = since === ""',
-    "const id = false",
+    'reason, since === ""',
+    "reason, false",
   ),
   cutOffBug(
     "dismissed-by-own-clock",

@@ -24,6 +24,8 @@ type Call = readonly [
 ];
 
 const KEYED = { "Idempotency-Key": "mine" };
+/** Without this header, a node lets no GET write. */
+const SIGNED = { Authorization: "Bearer any" };
 const PATCH = { method: "PATCH", body: '{"increment":1}' };
 const batchIn = (bucket: string): string =>
   JSON.stringify({
@@ -45,6 +47,7 @@ const named = (calls: readonly Call[]) =>
 
 const REPEATED: readonly Call[] = [
   ["GET", "/v1/kv/b/k"],
+  ["GET", "/redis/b/get/k"],
   ["PUT", "/v1/kv/b/k"],
   ["PUT", "/v1/kv/cache/k"],
   ["PUT", "/v1/kv/b/k", { "If-None-Match": "*" }],
@@ -56,7 +59,7 @@ const REPEATED: readonly Call[] = [
   ["PUT", "/unstorage/b/k"],
 ];
 const NOT_REPEATED: readonly Call[] = [
-  ["GET", "/redis/b/incr/k"],
+  ["GET", "/redis/b/incr/k", SIGNED],
   ["POST", "/redis/b"],
   ["POST", "/v1/import/b"],
   ["POST", "/v1/import/b", KEYED],
@@ -67,8 +70,9 @@ const NOT_REPEATED: readonly Call[] = [
   ["PATCH", "/v1/kv/cache/k"],
   ["PATCH", "/v1/kv/cache/k", KEYED],
   ["PUT", "/v1/kv/cache/k", { "If-None-Match": "*" }],
+  ["PUT", "/v1/kv/cache/k", { "If-Match": "*" }, ""],
   ["PUT", "/v1/kv/cache/k", { "X-Causal-Context": "read" }],
-  ["GET", "/redis/b/incr/k", KEYED],
+  ["GET", "/redis/b/incr/k", { ...SIGNED, ...KEYED }],
   ["DELETE", "/v1/kv/cache/k?if-match=*"],
   ["DELETE", "/unstorage/b/base/:"],
   ["PUT", "/v1/buckets/b"],
@@ -237,11 +241,52 @@ test.each([
   expect(cluster.seen.map((seen) => seen.headers["x-attempt"])).toEqual(wanted);
 });
 
-test("a refused PUT may have been resent by the runtime, so its retry is no first attempt", async () => {
+test.each(["PUT", "DELETE"])(
+  "a refusal does not hide a %s whose connection broke",
+  async (method) => {
+    const cluster = new MockCluster(1);
+    const side = await startRouting(cluster);
+    // It leaves a kept connection.
+    await (await side.call("/v1/kv/b/warm")).text();
+    cluster.handler = (_, node) =>
+      cluster.seen.length === 2 ? node.restart() : node.problem(409, "too-many-siblings", "no");
+    const response = await side.call("/v1/kv/b/k", { method, body: method === "PUT" ? "v" : null });
+    expect(await problemIn(response)).toEqual([504, "write-indeterminate", "no", "sidecar"]);
+    expect(cluster.seen.slice(1).map((seen) => seen.headers["x-attempt"])).toEqual([
+      "first",
+      undefined,
+    ]);
+  },
+);
+
+test.each(named(NOT_REPEATED.filter(([method]) => ["GET", "PUT", "DELETE"].includes(method))))(
+  "%s needs no connection of its own",
+  async (_, call) => {
+    const cluster = new MockCluster(1);
+    const side = startSidecar(cluster.urls);
+    const ports = new Set<number>();
+    cluster.handler = async ({ request }, node) => {
+      ports.add(node.portOf(request));
+      await request.bytes();
+      // The runtime drops a connection whose response is ahead of the end of its request.
+      await Bun.sleep(1);
+      return undefined;
+    };
+    for (let count = 0; count < 20; count++) await (await side.call(call[1], initOf(call))).text();
+    expect(ports.size).toBeLessThan(10);
+  },
+);
+
+test("a path with two slashes is refused, because the runtime would send it with one", async () => {
   const cluster = new MockCluster(1);
-  cluster.handler = (_, node) => [node.problem(503, "overloaded", "safe")][cluster.seen.length - 1];
-  await startSidecar(cluster.urls).call("/v1/kv/b/k", { method: "PUT", body: "v" });
-  expect(cluster.seen.map((seen) => seen.headers["x-attempt"])).toEqual(["first", undefined]);
+  const { sidecar } = startSidecar(cluster.urls);
+  for (const path of ["//redis/b/incr/n", "/.//redis/b/incr/n", "/\\v1/kv/b/k"]) {
+    const response = await sidecar.answer(
+      new Request(`http://localhost${path}`, { headers: SIGNED }),
+    );
+    expect(await problemIn(response)).toEqual([404, "no-such-route", "no", "sidecar"]);
+  }
+  expect(cluster.seen).toEqual([]);
 });
 
 test("an import that was refused halfway is not sent again", async () => {
@@ -333,7 +378,9 @@ test("a token that may only write keeps its retries, except in a cache", async (
     const { pathname, search } = new URL(request.url);
     headers.delete("host");
     const body = method === "GET" ? null : await request.bytes();
-    const response = await fetch(closed.node.url + pathname + search, { method, headers, body });
+    const response = await fetch(closed.node.url + pathname + search, { method, headers, body })
+      // The sidecar still reads the ring while the node closes.
+      .catch(() => new Response(null, { status: 502 }));
     if (method !== "PATCH" || lostPaths.has(pathname)) return response;
     lostPaths.add(pathname);
     return proxy.unknownOutcome();

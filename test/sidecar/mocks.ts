@@ -62,6 +62,11 @@ export class MockNode {
     });
   }
 
+  /** The port at the other end of the request's connection. */
+  portOf(request: Request): number {
+    return this.#server.requestIP(request)!.port;
+  }
+
   kill(): void {
     void this.#server.stop(true);
   }
@@ -104,6 +109,8 @@ export class MockCluster {
   handler: Handler = () => undefined;
   /** The token that may read the ring; "" if none is needed. */
   ringToken = "";
+  /** The nodes that respond to nothing. */
+  readonly hung = new Set<string>();
   /** The indexes of the replicas of every key. */
   replicas: number[];
 
@@ -127,6 +134,7 @@ export class MockCluster {
       request,
     };
     this.all.push(seen);
+    if (this.hung.has(node.id)) return NEVER;
     if (BACKGROUND.test(pathname)) return this.#background(node, pathname, seen);
     if (seen.headers["idempotency-key"] === QUESTION_KEY) return this.#kindOf(node, pathname);
     if (pathname === "/v1/buckets/secret") return node.problem(403, "forbidden", "no");
@@ -167,6 +175,8 @@ export interface TestSidecar {
   readonly events: string[];
   /** Moves the sidecar's clocks forward. */
   skip(ms: number): void;
+  /** From now on, its sweeps of each second also come 100 times faster. */
+  hurry(): void;
   call(target: string, init?: BunFetchRequestInit): Promise<Response>;
   metric(name: string): Promise<number>;
 }
@@ -180,12 +190,12 @@ export function startSidecar(
   const events: string[] = [];
   const logger = loggerTo((_, event) => void events.push(event));
   const real = sidecarPlatform(urls, "", logger);
-  let skippedMs = 0;
+  let [skippedMs, hurriedMsMin] = [0, 5000];
   const platform = {
     ...real,
     nowMs: () => real.nowMs() + skippedMs,
     wallMs: () => real.wallMs() + skippedMs,
-    alarm: (ms: number, ring: () => void) => real.alarm(ms >= 5000 ? ms / 100 : ms, ring),
+    alarm: (ms: number, ring: () => void) => real.alarm(ms >= hurriedMsMin ? ms / 100 : ms, ring),
   };
   const sidecar = new Sidecar({
     urls,
@@ -213,7 +223,17 @@ export function startSidecar(
     const text = await (await call("/metrics")).text();
     return Number(new RegExp(`^hutch_sidecar_${name} (.*)$`, "m").exec(text)?.[1]);
   };
-  return { sidecar, server, url, events, skip: (ms) => void (skippedMs += ms), call, metric };
+  const hurry = (): void => void (hurriedMsMin = 1000);
+  return {
+    sidecar,
+    server,
+    url,
+    events,
+    hurry,
+    skip: (ms) => void (skippedMs += ms),
+    call,
+    metric,
+  };
 }
 
 export const NEVER = new Promise<never>(() => undefined);

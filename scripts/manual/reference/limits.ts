@@ -230,6 +230,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     [`reserve beyond each of these four, for tokens that hold less than 1/${1 / sidecar.QUIET_SHARE} of it`, `${100 * sidecar.RESERVE_SHARE} %`, OVERLOADED],
     ["waiting requests of a token, from an HTTP 429 until its `Retry-After`", count(sidecar.LIMITED_REQUESTS_MAX), "HTTP 429 `rate-limited`, without a retry"],
     ["one request body", size(sidecar.BODY_BYTES_MAX), `it is streamed, and not repeated once that much was sent; its timeout is at least ${duration(UPLOAD_SILENT_MS)} of silence`],
+    [`responses above ${size(sidecar.WHOLE_ANSWER_BYTES_MAX)} that are held whole until they are sent`, size(sidecar.LONG_ANSWERS_BYTES_MAX), "a further one is streamed, without a `Content-Length`"],
     ["memory for hot keys, with their tokens and headers", size(RECENT_BYTES_MAX), "unused ones are evicted"],
     ["value of a hot key", size(sidecar.WHOLE_ANSWER_BYTES_MAX), "each read goes to a node"],
     ["time for which a hot key is served without a node", duration(sidecar.HOT_MS_MAX), "it is read again, and its token checked, unless [no node is ready](sidecar.md#hot-keys)"],

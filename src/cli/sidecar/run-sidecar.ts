@@ -108,7 +108,10 @@ export function sidecarPlatform(
   logger: Logger,
 ): SidecarPlatform {
   const has = (protocol: string): boolean => urls.some((url) => url.startsWith(protocol));
-  const direct = (has("https:") && ca !== "" && trustingSend(ca)) || webPlatform.send;
+  const trusting = (has("https:") && ca !== "" && trustingSend(ca)) || webPlatform.send;
+  // A proxy of the environment would see the callers' tokens. Bun's own timeout would end a long request.
+  const direct: Send = (url, request) =>
+    trusting(url, Object.assign(request, { proxy: false, timeout: false }));
   const send: Send = has("unix:") ? withSockets(runtimeOf()!, direct) : direct; // this is Bun
   return {
     ...webPlatform,

@@ -140,6 +140,8 @@ export class Upload implements OutgoingBody {
       headers,
       body: this.#stream(),
       duplex: "half",
+      // Bun would end a steady upload after five minutes. The attempt has its own limit on silence.
+      timeout: false,
     };
     return init;
   }

@@ -10,7 +10,7 @@ import { type Platform, sleep, whenAborted } from "../platform/platform.ts";
 import { isAwayOrBusy } from "../transport/retry.ts";
 
 /** An id comes every second, so a node that is silent for this long counts as dead. */
-const SILENT_MS = 10_000;
+export const WATCH_SILENT_MS: number = 10_000;
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 5000;
 /** A watch fails when this many connections in a row break inside the same backlog, and get no further. */
@@ -125,7 +125,7 @@ async function* linesIn(
   let rest = "";
   try {
     for (;;) {
-      const stopAlarm = platform.alarm(SILENT_MS, cancel);
+      const stopAlarm = platform.alarm(WATCH_SILENT_MS, cancel);
       const { done, value } = await reader.read().finally(stopAlarm);
       signal?.throwIfAborted();
       if (done) return;

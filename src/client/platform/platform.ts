@@ -48,6 +48,8 @@ export interface Platform {
    * the second connection, although the node may have got the first request.
    */
   readonly mayResend?: ((request: RequestInit) => boolean) | undefined;
+  /** Changes such a request so that `send` does not repeat it. The default gives it a connection of its own. */
+  readonly preventResend?: ((request: RequestInit) => void) | undefined;
   readonly fetchLimit?: FetchLimit | undefined;
   /** Calls `run` after the other work of this turn of the event loop. Without it, calls are not coalesced. */
   readonly atEndOfTurn?: ((run: () => void) => void) | undefined;

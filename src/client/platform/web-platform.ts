@@ -3,6 +3,7 @@
  * only through `runtime.ts`.
  */
 
+import { utf8 } from "../../base/bytes.ts";
 import { pastProxy } from "../../base/machine/this-machine.ts";
 import { isEdgeRuntime, outsideRender, pastNextCache } from "./next-render.ts";
 import type { FetchLimit, Platform } from "./platform.ts";
@@ -18,6 +19,8 @@ const WARNINGS_MAX = 16;
  */
 export const IS_WORKERD: boolean = "WebSocketPair" in globalThis;
 
+const IS_BUN = (globalThis as ServerWorld).process?.versions?.bun !== undefined;
+
 export const webPlatform: Platform & {
   readonly wallMs: () => number;
   readonly randomBytes: (count: number) => Uint8Array;
@@ -27,6 +30,7 @@ export const webPlatform: Platform & {
     fetch(url, { ...request, ...pastProxy(url), ...pastNextCache(request, newIdempotencyKey) }),
   sendWhole: isBrowser() ? sendAndTell : undefined,
   mayResend,
+  preventResend: IS_BUN ? streamBody : undefined,
   fetchLimit: fetchLimitOf(),
   atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
   warn,
@@ -42,16 +46,38 @@ export const webPlatform: Platform & {
 };
 
 /** Deno repeats every method, Bun the idempotent ones, and Node none. The errors of the others prove nothing anyway. */
-function mayResend({ method, keepalive }: RequestInit): boolean {
+function mayResend({ method, keepalive, body }: RequestInit): boolean {
   if ("Deno" in globalThis) return true;
-  const isBun = (globalThis as ServerWorld).process?.versions?.bun !== undefined;
-  return isBun && keepalive !== false && (method === "PUT" || method === "DELETE");
+  const isIdempotent = method === "PUT" || method === "DELETE";
+  return IS_BUN && isIdempotent && keepalive !== false && !(body instanceof ReadableStream);
+}
+
+/**
+ * Bun resends no streamed body. It closes a connection whose response precedes the end of the stream, so the node must
+ * have something to wait for: a DELETE gets a body without options, and an empty value is sent in chunks.
+ */
+function streamBody(request: RequestInit): void {
+  const headers = request.headers as Record<string, string>; // of `requestInit`
+  const given = request.body as Uint8Array | string | undefined; // likewise
+  if (typeof given === "string") headers["Content-Type"] ??= "text/plain;charset=utf-8";
+  const body = given?.length ? given : request.method === "DELETE" ? "{}" : "";
+  const bytes = typeof body === "string" ? utf8(body) : body;
+  if (bytes.length > 0) headers["Content-Length"] = `${bytes.length}`;
+  // Only a direct stream hands over its bytes and its end together.
+  const source: object = {
+    type: "direct",
+    pull(sink: { write(bytes: Uint8Array): unknown; end(): unknown }): void {
+      sink.write(bytes);
+      sink.end();
+    },
+  };
+  Object.assign(request, { body: new ReadableStream(source), duplex: "half" });
 }
 
 function fetchLimitOf(): FetchLimit | undefined {
   if (isBrowser()) return { count: 6, name: "HTTP/1.1", isPerNode: true };
-  const { process: runtime } = globalThis as ServerWorld;
-  if (runtime?.versions?.bun === undefined) return undefined;
+  if (!IS_BUN) return undefined;
+  const runtime = (globalThis as ServerWorld).process!; // Bun has it
   const name = "BUN_CONFIG_MAX_HTTP_REQUESTS";
   return { count: Number(runtime.env[name]) || 256, name, isPerNode: false };
 }

@@ -5,6 +5,7 @@
  *                                          the only address
  *   the node responds to nothing else      the node is suspect, and new calls avoid it
  *   that silence goes on                   any other read is hedged, and a write that may move is retried
+ *   a long call hears nothing of its node  the node is probed, and its response counts as progress
  *
  * ("The Tail at Scale", Dean and Barroso, 2013.) The first success wins, and the other requests are aborted. A failed
  * hedge does not end the attempt. A long response aborts them with its head (`race.ts`).
@@ -21,7 +22,9 @@ import { STALL_MS_MIN } from "./node-path.ts";
 import type { PoolNode } from "./node-pool.ts";
 import { inRoom } from "./fetch-room.ts";
 import { Outbox } from "./outbox.ts";
+import { probe } from "./probe.ts";
 import { Race, type Sent } from "./race.ts";
+import type { Recognition } from "./recognition.ts";
 import { type Running, timeoutError, type TransportOptions } from "./running-call.ts";
 import { watchBody } from "../wire/long-body.ts";
 import { type HeaderFields, addressOf, checkedAnswer, requestInit } from "../wire/wire.ts";
@@ -34,6 +37,8 @@ const LATENCY_WEIGHT = 1 / 16;
 const HEDGES_MAX = 2;
 /** A body has stalled after this silence, which outlasts a lost packet, or after a quarter of its attempt's time. */
 const BODY_SILENT_MS_MAX = 1000;
+/** The node of a long call is probed after this silence, or after a quarter of the attempt's time. */
+const LONG_SILENT_MS_MAX = 1000;
 /** So many reads, or writes, are in flight to a node without any delay. Further ones are coalesced. */
 const FEW = 4;
 /**
@@ -64,9 +69,13 @@ export class Attempts {
   /** The usual latency of reads and of writes. */
   readonly #usualMs = [0, 0];
   readonly #outboxes = new Map<PoolNode, Outbox>();
+  readonly #recognition: Recognition;
+  /** The nodes that are being probed for long calls. */
+  readonly #probed = new Set<PoolNode>();
 
-  constructor(options: TransportOptions) {
+  constructor(options: TransportOptions, recognition: Recognition) {
     this.#options = options;
+    this.#recognition = recognition;
     this.#hedges = new RetryBudget(options.platform.nowMs());
   }
 
@@ -103,7 +112,8 @@ export class Attempts {
     const race = new Race();
     const beginMs = clock.spentMs;
     const idleMs = idleTimeOf(running, first, race.all);
-    const waitedMs = running.isTotal ? (): number => clock.spentMs - beginMs : idleMs;
+    const isLong = call.kind === "long";
+    const waitedMs = running.isTotal && !isLong ? (): number => clock.spentMs - beginMs : idleMs;
     const stallMs = Math.min(BODY_SILENT_MS_MAX, budgetMs / 4);
     this.#hedges.pay();
     return clock.wait((resolve, reject) => {
@@ -148,12 +158,27 @@ export class Attempts {
         if (hedge) send(hedge, true);
         if (outgoing) call.turn?.moved(this.#options.platform.nowMs() - ms);
         else if (idleMs() < clock.spentMs - beginMs) onProgress(idleMs());
+        if (isLong) return Math.min(budgetMs - ms, this.#keepHearing(first, ms, budgetMs));
         if (budgetMs === Infinity && !this.#mayRepeat(running)) return Infinity;
         return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
       };
       send(first, false);
       return { check, cancel: (reason) => race.cancel(reason) };
     });
+  }
+
+  /** Returns the time until the next check. A node that drains is not ready, but finishes its requests. */
+  #keepHearing(node: PoolNode, silentMs: number, budgetMs: number): number {
+    const { platform } = this.#options;
+    const dueMs = Math.min(LONG_SILENT_MS_MAX, budgetMs / 4);
+    if (silentMs >= dueMs && !this.#probed.has(node)) {
+      this.#probed.add(node);
+      void probe(platform, `${node.url}/healthz`).then((response) => {
+        this.#probed.delete(node);
+        if (response?.headers.has("X-Node")) node.health.heardMs = platform.nowMs();
+      });
+    }
+    return Math.min(SLOW_MS_MIN, dueMs);
   }
 
   /** Whether a second request may go out while the first is slow. A single address may be a load balancer. */
@@ -252,10 +277,8 @@ export class Attempts {
       running.hasLostBatch = response?.headers.has("X-Node") === false;
       if (response) return response;
     }
-    if (call.isWrite && platform.mayResend?.(init)) {
-      // On a connection of its own, a refusal proves that the write was not sent. It is worth that where one is likely.
-      if (node.health.state !== "up" || (node.id === "" && !respondingUrls.get(node.url)))
-        init.keepalive = false;
+    if (call.isWrite && !outgoing && platform.mayResend?.(init)) {
+      this.#limitResending(running, node, init);
       running.mayBeResent = platform.mayResend(init);
     }
     const controller = new AbortController();
@@ -269,6 +292,16 @@ export class Attempts {
       (outgoing ?? platform).send(addressOf(node.url, request), init);
     // A hedge at another node must not wait behind the requests to one that hangs.
     return own || (call.isSmall && (!isHedge || pool.size === 1) ? inRoom(platform, send) : send());
+  }
+
+  /** To prevent a resend costs as much as the request, so the client leaves one that is harmless to the runtime. */
+  #limitResending({ call, request }: Running, node: PoolNode, init: RequestInit): void {
+    const { preventResend } = this.#options.platform;
+    const isOnce = call.isNeverResent || !this.#recognition.isRepeatable(request);
+    if (isOnce && preventResend) return preventResend(init);
+    // On a connection of its own, a refusal proves that the write was not sent. It is worth that where one is likely.
+    if (isOnce || node.health.state !== "up" || (node.id === "" && !respondingUrls.get(node.url)))
+      init.keepalive = false;
   }
 
   #headers({ call, request, isChosen, isUncertain }: Running, budgetMs: number): HeaderFields {
@@ -289,13 +322,14 @@ export class Attempts {
 
 /** Returns a function that gives the time since the last progress of an attempt with the requests `all`. */
 function idleTimeOf(
-  { clock, outgoing, bodyBytes }: Running,
+  { call, clock, outgoing, bodyBytes }: Running,
   { health }: PoolNode,
   all: readonly Sent[],
 ): () => number {
   const restBytes = health.state === "down" ? 0 : bodyBytes - BODY_BYTES_MAX;
   const sendingUntilMs = clock.spentMs + restBytes / PRESUMED_BYTES_PER_MS;
   return clock.idleTime(() => {
+    if (call.kind === "long") return Math.max(health.heardMs, outgoing?.movedMs ?? -Infinity);
     if (outgoing) return outgoing.movedMs;
     if (clock.spentMs < sendingUntilMs) return Infinity;
     return all.reduce((ms, { cohort }) => Math.max(ms, cohort.movedMs), -Infinity);

@@ -3,14 +3,14 @@
  * count a repeated increment twice, and refuse a conditional write because of its own first attempt.
  *
  * Invariant: after an unknown outcome, a write is sent again only if it has the same result twice, or if its buckets
- * are known not to be caches. A recent write on a disk shows that. Otherwise a node is asked.
+ * are known not to be caches. A recent write on a disk shows that. Otherwise a node is asked. The runtime is kept from
+ * resending any other write by itself (`Platform.preventResend`).
  */
 import { bucketNameMistake } from "../../base/bucket-name.ts";
 import { RequestError } from "../values/errors.ts";
 import { RecentMap } from "../values/recent-map.ts";
 import { readJson } from "../wire/readings.ts";
 import { type Changes, type WireRequest, bucketPath } from "../wire/wire.ts";
-import type { Reader } from "./attempts.ts";
 import type { Platform } from "../platform/platform.ts";
 import type { TransportCall } from "./running-call.ts";
 
@@ -26,7 +26,11 @@ const QUESTION = { isWrite: false, isSmall: true, kind: "read" } as const;
 export const QUESTION_KEY: string = "hutch-question";
 const BUCKET_IN_PATH = /^\/v1\/(?:kv|kv64|import)\/([^/]+)/;
 
-type Run = (request: WireRequest, call: TransportCall, read: Reader<boolean>) => Promise<boolean>;
+type Run = (
+  request: WireRequest,
+  call: TransportCall,
+  read: typeof takesIdempotencyKey,
+) => Promise<boolean>;
 
 export class Recognition {
   readonly #platform: Platform;
@@ -67,6 +71,12 @@ export class Recognition {
 
   isKnown(bucket: string): boolean {
     return this.#platform.nowMs() - (this.#durable.get(bucket)?.atMs ?? -Infinity) < KNOWN_MS;
+  }
+
+  /** Whether a repeat of the write is known to do no harm. */
+  isRepeatable(request: WireRequest): boolean {
+    const changes = changesOf(request);
+    return !changes || !!changes.buckets?.every((bucket) => this.isKnown(String(bucket)));
   }
 
   /** Asks about the buckets that are not known. Without an answer, it returns `undefined`. */

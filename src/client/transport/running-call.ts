@@ -39,7 +39,8 @@ const AWAY: Signs = [
   ...["EHOSTUNREACH", "ENETUNREACH", /^Network connection (?:lost|failed)|^internal error/],
 ];
 
-export type CallKind = "read" | "write" | "lease" | "upload" | "job";
+/** An attempt of a `long` call takes any time, while its node responds to other requests or to probes. */
+export type CallKind = "read" | "write" | "lease" | "upload" | "job" | "long";
 
 export interface TransportOptions extends RetryRules {
   readonly platform: Platform;
@@ -87,6 +88,8 @@ export interface TransportCall {
   readonly mayMove?: boolean;
   /** It ends with its first unknown outcome, so no time is saved for an attempt after a timeout. */
   readonly isOnce?: boolean;
+  /** The runtime must not resend the write, even where that is harmless, so that a refusal proves it had no effect. */
+  readonly isNeverResent?: boolean;
   /** Whether it waits for a node until its deadline, or not at all. Default: while the outage is young. */
   readonly awaitsNode?: boolean | undefined;
   /** `unavailable` ends the call at once, because the caller can do with fewer replicas. */

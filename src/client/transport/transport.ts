@@ -66,6 +66,7 @@ const SHARES: Readonly<Record<CallKind, number>> = {
   lease: 1,
   upload: 1 / 8,
   job: 1 / 32,
+  long: 2,
 };
 /** All nodes share the client's line, so they also share this many bytes of bodies in flight. */
 const BODY_BYTES_TOTAL = 2 * BODY_BYTES_MAX;
@@ -87,8 +88,8 @@ export class Transport {
 
   constructor(options: TransportOptions) {
     this.options = options;
-    this.attempts = new Attempts(options);
     this.recognition = new Recognition(options.platform, this.run.bind(this));
+    this.attempts = new Attempts(options, this.recognition);
     this.#outages = outagesOf(options.platform);
     this.#budget = new RetryBudget(options.platform.nowMs());
   }
@@ -343,7 +344,8 @@ function runningOf(request: WireRequest, call: TransportCall, options: Transport
     call,
     clock: new CallClock(options.platform, call.signal),
     outgoing,
-    bodyBytes: longBytesOf(request),
+    // The limit on bytes lets an attempt end in its time, which a long call need not.
+    bodyBytes: call.kind === "long" ? 0 : longBytesOf(request),
     timeoutMs,
     isChosen,
     // A lease expires whether or not other calls move.

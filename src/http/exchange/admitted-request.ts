@@ -4,7 +4,8 @@ import { PATIENCE_HEADER } from "../../base/encoding/batch-groups.ts";
 import { PROBLEM_KINDS } from "../../base/errors.ts";
 import { PATIENCE_SHARE } from "../gate/admission.ts";
 import { PROBLEM_MEDIA_TYPE } from "../text/problem.ts";
-import { baseHeaders, bytesAnswer, comesFirst } from "./answers.ts";
+import { comesFirst } from "../request/body-reader.ts";
+import { baseHeaders, bytesAnswer, sendsAway } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
 import { HeaderScratch } from "./header-scratch.ts";
 import { hasOwnTimeout, timeoutOf } from "./headers.ts";
@@ -127,7 +128,7 @@ function refusal(exchange: Exchange): Response | Promise<Response> {
   headers["Retry-After"] = "1";
   if (exchange.head.isChunked) headers["Connection"] = "close";
   const response = bytesAnswer(exchange, status, body, headers, REFUSAL_HEADERS);
-  return comesFirst(exchange, status)
+  return comesFirst(exchange, sendsAway(exchange.services, status))
     ? services.bodies.drop(exchange).then(() => response)
     : response;
 }

@@ -5,7 +5,7 @@
 import { TOKENS_HEADER, TOKENS_OFF } from "../../base/tokens-off.ts";
 import { BATCH_VERSION } from "../../base/encoding/batch-groups.ts";
 import { utf8 } from "../../base/bytes.ts";
-import { ClientAborted } from "../request/body-reader.ts";
+import { ClientAborted, endsConnection } from "../request/body-reader.ts";
 import type { Exchange } from "./exchange.ts";
 import type { HttpServices } from "./services.ts";
 import type { HeaderScratch } from "./header-scratch.ts";
@@ -177,38 +177,9 @@ function headersOfRead({ readHeaders }: Exchange): HeaderBlock {
 }
 
 /**
- * Many clients read the response only after sending their body. If the connection closes earlier,
- * the data in flight makes them lose the response. So the runtime reads and discards the rest (RFC
- * 9112, section 9.6), however large it is; a client that reads meanwhile stops sending. The
- * exceptions are a body that is too slow, and an unstarted one of unknown length.
- */
-function endsConnection({ request, head, pathStart }: Exchange, status: number): boolean {
-  const { contentLength, isChunked } = head;
-  if (status === 408 || pathStart < 0) return contentLength > 0 || isChunked;
-  return isChunked && !request.bodyUsed;
-}
-
-/**
  * Whether a response with this status closes its connection. Behind a TCP balancer, only a new connection can take a
  * client away from a node that is cut off. Other responses keep theirs, because the node still serves caches and `ONE`.
  */
 export function sendsAway({ admin }: Pick<HttpServices, "admin">, status: number): boolean {
   return (status === 503 || status === 504) && admin.trouble === "cut-off";
 }
-
-/**
- * Whether a refused body has to be read before the response, because the connection closes with the
- * response.
- */
-export function comesFirst(
-  { request, head, pathStart, services }: Exchange,
-  status: number,
-): boolean {
-  const { headers, method, bodyUsed } = request;
-  if (bodyUsed || pathStart < 0 || !TAKES_BODY.has(method)) return false;
-  if (head.isChunked) return true;
-  if (head.contentLength <= 0) return false;
-  return headers.get("connection")?.toLowerCase() === "close" || sendsAway(services, status);
-}
-
-const TAKES_BODY: ReadonlySet<string> = new Set(["PUT", "POST", "PATCH"]);

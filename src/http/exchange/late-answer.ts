@@ -1,5 +1,6 @@
 /** The end of a request that fails, or that waits for its response. */
-import { comesFirst, problemAnswer } from "./answers.ts";
+import { comesFirst } from "../request/body-reader.ts";
+import { problemAnswer, sendsAway } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
 
 /**
@@ -39,7 +40,7 @@ export function problemOf(exchange: Exchange, thrown: unknown): Response | Promi
   const { audit, bodies } = exchange.services;
   audit.refused(exchange, exchange.routeName, thrown);
   const response = problemAnswer(exchange, thrown);
-  return comesFirst(exchange, response.status)
+  return comesFirst(exchange, sendsAway(exchange.services, response.status))
     ? bodies.drop(exchange).then(() => response)
     : response;
 }

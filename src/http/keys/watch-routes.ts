@@ -24,12 +24,11 @@ import { bucketOf } from "../exchange/key-path.ts";
 import { NDJSON_TYPE } from "../exchange/streams.ts";
 import type { WatchClient } from "../exchange/watch-streams.ts";
 import { requireType } from "../text/accept.ts";
+import { EVENT_STREAM, READY_LINES, dismissalText } from "../text/event-stream.ts";
 import { parseInstant } from "../../base/text/dates.ts";
 import { keyMember } from "../text/problem.ts";
 import { querySwitch } from "../text/spelled.ts";
 import { listedJson } from "./list-routes.ts";
-
-const EVENT_STREAM = "text/event-stream";
 
 export const WATCH_QUERY = z.object({
   prefix: z.string().optional().describe("only keys that start with these bytes"),
@@ -48,10 +47,6 @@ export const WATCH_HEADERS = z.object({
       "The id after which a watch resumes. Browsers send it on reconnecting. It overrides `since`.",
     ),
 });
-
-/** An `EventSource` that was sent away connects again after this time. */
-const RETRY_MS = 1000;
-const READY_LINES = "event: ready\ndata: {}\n";
 
 type Change = Extract<WatchEvent, { readonly kind: "change" }>;
 /** All watches of a key deliver the same event. */
@@ -83,14 +78,11 @@ function isCutOff({ services }: Exchange): boolean {
   return services.admin.trouble === "cut-off";
 }
 
-/** Throws `unavailable`, except for an event stream, because any status but 200 stops an `EventSource` for good. */
+/** Throws `unavailable`, except for an event stream. */
 function dismissal({ services }: Exchange, type: string, since: string): string {
   const reason = "Cannot watch: this node is cut off from most others; use another node";
   if (type !== EVENT_STREAM) throw new HutchError("unavailable", reason);
-  // The client takes its watch for open, so the next node has to begin at this moment. Only an event
-  // brings that id to npm's `eventsource`, and a watch without a backlog is ready.
-  const id = since === "" ? `${READY_LINES}id: ${services.kv.listings.markerOfNow}\n` : "";
-  return `: ${reason}\nretry: ${RETRY_MS}\n${id}\n`;
+  return dismissalText(reason, since === "" ? services.kv.listings.markerOfNow : undefined);
 }
 
 type Start = Pick<WatchRequest, "since" | "isDuration">;

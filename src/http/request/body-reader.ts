@@ -16,7 +16,7 @@
 import { joinBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { SlotSet, type Slotted } from "../../base/collections/slots.ts";
-import type { Clock, Timer } from "../../ports/clock.ts";
+import type { Timer, TimerClock } from "../../ports/clock.ts";
 import type { BodyObserver, RequestContext } from "./request-context.ts";
 import type { HttpCounters } from "./http-counters.ts";
 import { PATIENCE_SECONDS } from "./large-answers.ts";
@@ -28,6 +28,7 @@ const SWEEP_MS = 1000;
 /** This much of a refused body is read and discarded, so that the client gets to read the error. */
 const DROPPED_BYTES_MAX = 64 * 1024 * 1024;
 const DROPPING_MS_MAX = 5000;
+const TAKES_BODY: ReadonlySet<string> = new Set(["PUT", "POST", "PATCH"]);
 
 /** The client has disconnected, so no response can be sent. */
 export class ClientAborted extends Error {
@@ -43,14 +44,14 @@ interface WaitingBody extends Slotted {
 }
 
 export class BodyReader {
-  readonly #clock: Clock;
+  readonly #clock: TimerClock;
   readonly #limits: HttpLimits;
-  readonly #counters: HttpCounters;
+  readonly #counters: HttpCounters | undefined;
   /** Bounded by the server's connections. */
   readonly #waiting = new SlotSet<WaitingBody>();
   #timer: Timer | undefined = undefined;
 
-  constructor(clock: Clock, limits: HttpLimits, counters: HttpCounters) {
+  constructor(clock: TimerClock, limits: HttpLimits, counters?: HttpCounters) {
     this.#clock = clock;
     this.#limits = limits;
     this.#counters = counters;
@@ -174,7 +175,7 @@ export class BodyReader {
         },
         (error: unknown) => {
           this.#waiting.delete(waiting);
-          this.#counters.clientAborted.add();
+          this.#counters?.clientAborted.add();
           reject(new ClientAborted(messageOf(error)));
         },
       );
@@ -183,7 +184,7 @@ export class BodyReader {
 
   #refuse(waiting: WaitingBody, error: HutchError): void {
     this.#waiting.delete(waiting);
-    this.#counters.slowBodies.add();
+    this.#counters?.slowBodies.add();
     waiting.reject(error);
   }
 
@@ -230,6 +231,39 @@ export class BodyReader {
     this.#thinOut(nowMs);
     if (this.#waiting.size > 0) this.#timer = this.#clock.after(SWEEP_MS, () => this.#sweep());
   }
+}
+
+/**
+ * Many clients read the response only after sending their body. If the connection closes earlier,
+ * the data in flight makes them lose the response. So the runtime reads and discards the rest (RFC
+ * 9112, section 9.6), however large it is; a client that reads meanwhile stops sending. The
+ * exceptions are a body that is too slow, and an unstarted one of unknown length.
+ */
+export function endsConnection(
+  { request, head, pathStart }: RequestContext,
+  status: number,
+): boolean {
+  const { contentLength, isChunked } = head;
+  if (status === 408 || pathStart < 0) return contentLength > 0 || isChunked;
+  return isChunked && !request.bodyUsed;
+}
+
+/**
+ * Whether a refused body has to be read before the response, because the connection closes with the
+ * response.
+ *
+ * @param isSentAway the server closes it for a reason of its own
+ */
+export function comesFirst(exchange: RequestContext, isSentAway: boolean): boolean {
+  const { request, head, pathStart } = exchange;
+  if (request.bodyUsed || pathStart < 0 || !TAKES_BODY.has(request.method)) return false;
+  if (head.isChunked) return true;
+  return head.contentLength > 0 && (isSentAway || isLastRequest(exchange));
+}
+
+/** The client has asked to close the connection with the response. */
+export function isLastRequest({ request }: RequestContext): boolean {
+  return request.headers.get("connection")?.toLowerCase() === "close";
 }
 
 async function dropAll(arriving: AsyncIterable<Uint8Array>): Promise<void> {

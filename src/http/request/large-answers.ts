@@ -5,7 +5,7 @@
  *
  * One timer checks all of them once a second, and is off while there are none.
  */
-import type { Clock, Timer } from "../../ports/clock.ts";
+import type { Timer, TimerClock } from "../../ports/clock.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { HttpLimits } from "./limits.ts";
@@ -26,14 +26,14 @@ interface LargeAnswer {
 }
 
 export class LargeAnswers {
-  readonly #clock: Clock;
+  readonly #clock: TimerClock;
   readonly #limits: HttpLimits;
   readonly #memory: MemoryPressure | undefined;
   /** Bounded by the server's connections, and a completed response is removed within a second. */
   readonly #underWay = new Set<LargeAnswer>();
   #timer: Timer | undefined = undefined;
 
-  constructor(clock: Clock, limits: HttpLimits, memory?: MemoryPressure) {
+  constructor(clock: TimerClock, limits: HttpLimits, memory?: MemoryPressure) {
     this.#clock = clock;
     this.#limits = limits;
     this.#memory = memory;

@@ -1,5 +1,7 @@
 import type { ListedJson } from "../wire/listing.js";
 import { type Platform } from "../platform/platform.js";
+/** An id comes every second, so a node that is silent for this long counts as dead. */
+export declare const WATCH_SILENT_MS: number;
 export interface WatchLine extends Partial<ListedJson> {
 	readonly deleted?: true;
 	readonly expired?: true;

@@ -1,4 +1,5 @@
 import type { PoolNode } from "./node-pool.js";
+import type { Recognition } from "./recognition.js";
 import { type Running, type TransportOptions } from "./running-call.js";
 export declare const SLOW_MS_MIN: number;
 /** The bytes of bodies in flight to one node. An attempt's 5 s are enough for them at 3.4 Mbit/s. */
@@ -6,7 +7,7 @@ export declare const BODY_BYTES_MAX: number;
 export type Reader<Answer> = (response: Response) => Answer | Promise<Answer>;
 export declare class Attempts {
 	#private;
-	constructor(options: TransportOptions);
+	constructor(options: TransportOptions, recognition: Recognition);
 	/** The token of the next attempt; "" for none. */
 	get token(): string;
 	/**

@@ -1,11 +1,10 @@
 import { RequestError } from "../values/errors.js";
 import { type Changes, type WireRequest } from "../wire/wire.js";
-import type { Reader } from "./attempts.js";
 import type { Platform } from "../platform/platform.js";
 import type { TransportCall } from "./running-call.js";
 /** An import without records stores no key, so all questions may have the same. */
 export declare const QUESTION_KEY: string;
-type Run = (request: WireRequest, call: TransportCall, read: Reader<boolean>) => Promise<boolean>;
+type Run = (request: WireRequest, call: TransportCall, read: typeof takesIdempotencyKey) => Promise<boolean>;
 export declare class Recognition {
 	#private;
 	/** @param run sends a request through the transport */
@@ -17,6 +16,8 @@ export declare class Recognition {
 	/** The latest writes of a key whose repeats the bucket recognised when it last stored one on a disk; else 0. */
 	writesMax(bucket: string): number;
 	isKnown(bucket: string): boolean;
+	/** Whether a repeat of the write is known to do no harm. */
+	isRepeatable(request: WireRequest): boolean;
 	/** Asks about the buckets that are not known. Without an answer, it returns `undefined`. */
 	holdsFor({ buckets, authorization }: Changes, call: Pick<TransportCall, "timeoutMs" | "signal">): Promise<boolean | undefined>;
 }
