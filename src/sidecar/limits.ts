@@ -4,8 +4,8 @@
 export const REQUESTS_MAX: number = 4096;
 /** Watches and subscriptions. */
 export const WATCHES_MAX: number = 8192;
-/** Other responses that are being streamed; at most half as many as watches. */
-export const STREAMS_MAX: number = 1024;
+/** Other responses that are being streamed; at most half as many as watches. An unread one takes about 1 MiB. */
+export const STREAMS_MAX: number = 256;
 /** The request bodies that are kept for a retry, together. */
 export const KEPT_BYTES_MAX: number = 64 * 1024 * 1024;
 /** Beyond each of those limits, this share of it is left to the tokens that hold less than `QUIET_SHARE` of it. */

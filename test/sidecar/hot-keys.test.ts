@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { RECENT_BYTES_MAX } from "../../src/base/collections/recent-reads.ts";
 import { BATCH_TYPE } from "../../src/base/encoding/batch-groups.ts";
 import { HOT_MS_MAX, PREFIXES_MAX, WHOLE_ANSWER_BYTES_MAX } from "../../src/sidecar/limits.ts";
-import { MockCluster, NEVER, soon, startSidecar, stopAfterEach } from "./mocks.ts";
+import { MockCluster, type MockNode, NEVER, soon, startSidecar, stopAfterEach } from "./mocks.ts";
 
 stopAfterEach();
 
@@ -225,10 +225,13 @@ describe("in an outage", () => {
       expect((await get({ ...SHORT, ...other })).ok).toBeFalse();
   });
 
-  test("a proxy's failures do not replace it, and a node that is back ends it", async () => {
+  test.each<[string, (node: MockNode) => Response]>([
+    ["a proxy", () => new Response(null, { status: 502 })],
+    ["a node that is cut off", (node) => node.problem(503, "unavailable", "no")],
+  ])("the failures of %s do not replace it, and a node that is back ends it", async (_, fail) => {
     const { cluster, get, read } = await startAged();
     const answer = cluster.answer;
-    cluster.answer = async () => new Response(null, { status: 502 });
+    cluster.answer = async (node) => fail(node);
     expect([await read(HOUR), await read(HOUR)]).toEqual(["Bearer alice 1", "Bearer alice 1"]);
     cluster.answer = answer;
     cluster.handler = (_, node) => node.problem(401, "unauthenticated", "no");
