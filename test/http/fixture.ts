@@ -45,14 +45,19 @@ export async function fixture(options: Partial<AppOptions> = {}, shared?: KvSpy)
   const admin = new FakeAdmin();
   const random = new Prng(1);
   const app = createApp({ kv, admin, random, clock, logger: silentLogger, self: SELF, ...options });
-  const send: Fixture["send"] = async (line, body, headers) => {
+  return { app, kv, spy, admin, clock, send: senderTo((request) => app.fetch(request)) };
+}
+
+export function senderTo(
+  answer: (request: Request) => Response | Promise<Response>,
+): Fixture["send"] {
+  return async (line, body, headers) => {
     const [method = "", path = ""] = line.split(" ");
     const url = path.startsWith("http") ? path : `http://localhost:7001${path}`;
     // A text body would add a content type of its own; bytes do not.
     const bytes = typeof body === "string" ? new TextEncoder().encode(body) : body;
-    return app.fetch(new Request(url, { method, body: bytes ?? null, headers: headers ?? {} }));
+    return answer(new Request(url, { method, body: bytes ?? null, headers: headers ?? {} }));
   };
-  return { app, kv, spy, admin, clock, send };
 }
 
 /** The problem document of a response, which must be one in form and have this status and code. */

@@ -4,7 +4,8 @@ import { EventSource as EventSource3 } from "eventsource-3";
 import { EMPTY_BYTES, utf8Text } from "../../src/base/bytes.ts";
 import type { WatchRequest } from "../../src/quorum/operation.ts";
 import { WatchStreams, watchLimit } from "../../src/http/exchange/watch-streams.ts";
-import { type Fixture, fixture, problemOf } from "./fixture.ts";
+import { behindSidecar } from "../sidecar/through.ts";
+import { type Fixture, fixture as nodeFixture, problemOf } from "./fixture.ts";
 
 const WATCH = "GET /v1/watch/demo";
 const WATCHERS_MAX = 300;
@@ -37,7 +38,12 @@ async function textUpTo({ body }: Response, end: RegExp): Promise<string> {
   return text;
 }
 
-describe("GET /v1/watch/{bucket}", () => {
+describe.each([
+  ["at a node", (f: Fixture) => f],
+  ["through a sidecar", behindSidecar],
+])("GET /v1/watch/{bucket} %s", (_way, reached) => {
+  const fixture: typeof nodeFixture = (options) => nodeFixture(options).then(reached);
+
   test("tells changes as events, and the id in a frame of its own", async () => {
     const f = await fixture();
     await f.send("PUT /v1/kv/demo/a", "x");
@@ -85,35 +91,6 @@ describe("GET /v1/watch/{bucket}", () => {
     source.close();
     expect(asked).toEqual([f.kv.listings.markerOfNow, "1", "2"]);
     expect(heard).toEqual(["ready", "ready", "change", "change"]);
-  });
-
-  test("a token watches at most half of the node's 256 buckets", async () => {
-    const { clock, kv } = await fixture();
-    const streams = new WatchStreams(clock, undefined, 1000);
-    const watch = (
-      token,
-      bucket,
-      open = () => kv.listings.watch("demo", { prefix: EMPTY_BYTES, since: "" }),
-    ) => streams.open({ token, bucket, open, mayGoOn: () => true, encode: () => "" });
-    const fill = (token) =>
-      Promise.all(Array.from({ length: 128 }, (_, at) => watch(token, `${token}${at}`)));
-    const refusal = "256 buckets, and half as many of one token";
-    await expect(watch("a", "x", () => Promise.reject(new Error("old")))).rejects.toThrow("old");
-    const [first] = await fill("a");
-    await expect(watch("a", "x")).rejects.toThrow(refusal);
-    await fill("b");
-    const second = await watch("a", "a0");
-    await watch("c", "b0");
-    await first.cancel();
-    for (const token of ["c", undefined]) await expect(watch(token, "x")).rejects.toThrow(refusal);
-    await second.cancel();
-    await watch("a", "x");
-  });
-
-  test("the limit follows memory and descriptors, and is never below that of 0.6.0", () => {
-    const limits = [watchLimit(2 ** 28), watchLimit(2 ** 40, 1024), watchLimit(2 ** 40, 300)];
-    expect(watchLimit()).toBe(10_000);
-    expect(limits).toEqual([4096, 512, 256]);
   });
 
   test("a stalled client loses its place when memory is short", async () => {
@@ -188,4 +165,33 @@ describe("GET /v1/watch/{bucket}", () => {
     expect((await open()).status).toBe(200);
     for (const { body } of responses.slice(1)) await body!.cancel();
   });
+});
+
+test("a token watches at most half of the node's 256 buckets", async () => {
+  const { clock, kv } = await nodeFixture();
+  const streams = new WatchStreams(clock, undefined, 1000);
+  const watch = (
+    token,
+    bucket,
+    open = () => kv.listings.watch("demo", { prefix: EMPTY_BYTES, since: "" }),
+  ) => streams.open({ token, bucket, open, mayGoOn: () => true, encode: () => "" });
+  const fill = (token) =>
+    Promise.all(Array.from({ length: 128 }, (_, at) => watch(token, `${token}${at}`)));
+  const refusal = "256 buckets, and half as many of one token";
+  await expect(watch("a", "x", () => Promise.reject(new Error("old")))).rejects.toThrow("old");
+  const [first] = await fill("a");
+  await expect(watch("a", "x")).rejects.toThrow(refusal);
+  await fill("b");
+  const second = await watch("a", "a0");
+  await watch("c", "b0");
+  await first.cancel();
+  for (const token of ["c", undefined]) await expect(watch(token, "x")).rejects.toThrow(refusal);
+  await second.cancel();
+  await watch("a", "x");
+});
+
+test("the limit follows memory and descriptors, and is never below that of 0.6.0", () => {
+  const limits = [watchLimit(2 ** 28), watchLimit(2 ** 40, 1024), watchLimit(2 ** 40, 300)];
+  expect(watchLimit()).toBe(10_000);
+  expect(limits).toEqual([4096, 512, 256]);
 });

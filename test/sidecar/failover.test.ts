@@ -244,18 +244,26 @@ test.each([
 test.each(["PUT", "DELETE"])(
   "a refusal does not hide a %s whose connection broke",
   async (method) => {
-    const cluster = new MockCluster(1);
-    const side = await startRouting(cluster);
+    // The node hangs up on the first write, and refuses any other. It goes on listening, so a resend arrives.
+    const writes: string[] = [];
+    using node = Bun.listen({
+      hostname: "127.0.0.1",
+      port: 0,
+      socket: {
+        data(socket, bytes) {
+          const head = bytes.toString();
+          if (!head.includes("\r\n\r\n")) return;
+          if (head.startsWith(method) && writes.push(head) === 1) return void socket.terminate();
+          socket.write("HTTP/1.1 409 Conflict\r\nX-Node: n1\r\nContent-Length: 2\r\n\r\n{}");
+        },
+      },
+    });
+    const side = startSidecar([`http://127.0.0.1:${node.port}`]);
     // It leaves a kept connection.
     await (await side.call("/v1/kv/b/warm")).text();
-    cluster.handler = (_, node) =>
-      cluster.seen.length === 2 ? node.restart() : node.problem(409, "too-many-siblings", "no");
     const response = await side.call("/v1/kv/b/k", { method, body: method === "PUT" ? "v" : null });
     expect(await problemIn(response)).toEqual([504, "write-indeterminate", "no", "sidecar"]);
-    expect(cluster.seen.slice(1).map((seen) => seen.headers["x-attempt"])).toEqual([
-      "first",
-      undefined,
-    ]);
+    expect(writes.map((head) => /^x-attempt: first/im.test(head))).toEqual([true, false]);
   },
 );
 

@@ -1,4 +1,4 @@
-/** Runs the tests of a node's client port once more, with a sidecar in the same process before that port. */
+/** Runs the tests of a node's REST API once more, through a sidecar in the same process. */
 import { describe, test } from "bun:test";
 import {
   type HttpServer,
@@ -6,8 +6,11 @@ import {
   startHttpServer,
 } from "../../src/bun/socket/http-server.ts";
 import { sidecarPlatform } from "../../src/cli/sidecar/run-sidecar.ts";
+import type { Send } from "../../src/client/wire/wire.ts";
 import { DEFAULT_HTTP_LIMITS, type HttpLimits } from "../../src/http/request/limits.ts";
+import { type Logger, silentLogger } from "../../src/ports/logger.ts";
 import { Sidecar } from "../../src/sidecar/sidecar.ts";
+import { type Fixture, senderTo } from "../http/fixture.ts";
 
 export type Front = Pick<HttpServer, "port" | "stop">;
 
@@ -46,20 +49,49 @@ export function startBehindSidecar(
   const { logger } = options;
   const node = startHttpServer(options);
   const urls = [`http://127.0.0.1:${node.port}`];
-  const sidecar = new Sidecar({
-    urls,
-    ringToken: () => "",
-    hosts: [],
-    origins: [],
-    slowRequestMs: 0,
-    limits: { ...DEFAULT_HTTP_LIMITS, ...limits },
-    platform: sidecarPlatform(urls, "", logger),
-    logger,
-  });
+  const sidecar = sidecarOf(urls, logger, limits);
   const front = startHttpServer({ ...options, app: { fetch: sidecar.answer.bind(sidecar) } });
   const stop = async (graceMs?: number): Promise<void> => {
     sidecar.stop();
     await Promise.all([front.stop(graceMs), node.stop(graceMs)]);
   };
   return { port: front.port, stop };
+}
+
+/** Returns the fixture with a `send` that passes through a sidecar, without any socket. */
+export function behindSidecar(fixture: Fixture): Fixture {
+  const send: Send = async (url, request) => {
+    const response = await fixture.app.fetch(new Request(url, request));
+    // The sidecar then has no time for a retry, and passes on a refusal at once.
+    if (response.headers.has("Retry-After")) response.headers.set("Retry-After", "60");
+    return response;
+  };
+  const sidecar = sidecarOf(["http://localhost:7001"], silentLogger, {}, send);
+  const answer = async (request: Request): Promise<Response> => {
+    // A sidecar takes only a body that the head announces.
+    if (request.body) request.headers.set("Transfer-Encoding", "chunked");
+    return sidecar.answer(request);
+  };
+  return { ...fixture, send: senderTo(answer) };
+}
+
+function sidecarOf(
+  urls: string[],
+  logger: Logger,
+  limits: Partial<HttpLimits>,
+  send?: Send,
+): Sidecar {
+  return new Sidecar({
+    urls,
+    ringToken: () => "",
+    hosts: [],
+    origins: [],
+    slowRequestMs: 0,
+    limits: { ...DEFAULT_HTTP_LIMITS, ...limits },
+    platform: {
+      ...sidecarPlatform(urls, "", logger),
+      ...(send && { send, sendEncoded: send, preventResend: undefined, descriptorsMax: Infinity }),
+    },
+    logger,
+  });
 }
