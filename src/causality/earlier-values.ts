@@ -6,7 +6,7 @@
  * puts therefore cannot drop each other. In doubt, the sibling stays.
  */
 import { withListOfDropped } from "./duplicates.ts";
-import { maxHlc } from "./lww.ts";
+import { maxHlc, newestFirst } from "./lww.ts";
 import type { Payload } from "./payload.ts";
 import type { Dotted, Record } from "./record.ts";
 import { entryOf, valueCount } from "./siblings.ts";
@@ -33,8 +33,11 @@ export function withoutEarlier(
   settledHlc: number,
 ): Record {
   const endHlc = Math.min(untilHlc + 1, put.payload.hlc);
-  const stays = (payload: Payload): boolean =>
-    !isBefore(payload, endHlc) || payload.writeId === put.payload.writeId;
+  const later = newestFirst(record).filter(({ payload }) => !isBefore(payload, endHlc));
+  // A dropped version takes its duplicates along, so a write stays as long as one of its versions is not earlier.
+  const stays = (own: Payload): boolean =>
+    !isBefore(own, endHlc) ||
+    (own.writeId !== undefined && later.some(({ payload }) => payload.writeId === own.writeId));
   const kept = record.map((entry) => ({
     ...entry,
     values: entry.values.filter(({ payload }) => stays(payload)),

@@ -38,6 +38,8 @@ export interface ReplaceSetting extends ChangeSetting {
   readonly bytesMax: number;
   /** The request removes the expiry. */
   readonly neverExpires: boolean;
+  /** The hybrid time with which it competes, if that is earlier than `counter`. */
+  readonly rank?: number;
 }
 
 /** @param json as `readChange` has validated it. Throws `value-too-large` beyond `PARTS_MAX`. */
@@ -65,16 +67,18 @@ export function replaceParts(before: Record, json: string, setting: ReplaceSetti
 
 /**
  * A replacement wins against all that it has seen, even one from a clock that is far ahead. The writer's clock does not
- * follow that one, and so cannot keep such counters unique. They get an incarnation of their own instead.
+ * follow that one, and so cannot keep such counters unique, nor those of an earlier rank. They get an incarnation of
+ * their own instead.
  */
 function firstDot(
   before: Record,
-  { actor, counter, form }: ReplaceSetting,
+  { actor, counter, form, rank = counter }: ReplaceSetting,
 ): { readonly actor: Actor; readonly counter: number } {
-  const seen = form === "whole" ? (winnerOf(before)?.counterMax ?? 0) : 0;
-  if (counter > seen) return { actor: initialActorOf(actor, form), counter };
+  const first =
+    form === "whole" ? Math.max(rank, (winnerOf(before)?.counterMax ?? 0) + 1) : counter;
+  if (first === counter) return { actor: initialActorOf(actor, form), counter };
   const once = joinActor(nodeOf(actor), counter % 2 ** 31);
-  return { actor: initialActorOf(once, form), counter: seen + 1 };
+  return { actor: initialActorOf(once, form), counter: first };
 }
 
 /** The expiry of the request applies, as for a PUT. Without one, a live key keeps its own. */

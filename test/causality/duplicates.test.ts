@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { EMPTY_BYTES, utf8 } from "../../src/base/bytes.ts";
 import { joinActor } from "../../src/causality/actor.ts";
 import { withDuplicatesNoted, withoutDuplicates } from "../../src/causality/duplicates.ts";
+import { withoutEarlier } from "../../src/causality/earlier-values.ts";
 import { withoutExpired } from "../../src/causality/expired.ts";
 import { maxHlc, newestFirst } from "../../src/causality/lww.ts";
 import { REPLACED_WRITES_MAX, plainValue } from "../../src/causality/payload.ts";
@@ -135,4 +136,17 @@ test("a trimmed value keeps its id and its list", () => {
   const trimmed = withoutExpired([{ ...entry, values }], 5);
   expect(newestFirst(trimmed)[0].payload.value).toEqual(EMPTY_BYTES);
   expect([idsIn(trimmed), listIn(trimmed)]).toEqual([[2], [1]]);
+});
+
+test("the second rounds of two puts leave a value, if one has a version on each side of the other", () => {
+  const repeat = written([], 0, 7, { isRepeat: true, nowHlc: 100 });
+  const all = merge(
+    merge(repeat, written([], 1, 8, { nowHlc: 200 })),
+    written([], 2, 7, { nowHlc: 300 }),
+  );
+  const [first, other] = newestFirst(all);
+  const rounds = [first, other].map((put) =>
+    withoutDuplicates(withoutEarlier(all, put, put.counter - 1, 0)),
+  );
+  expect(idsIn(join(...rounds))).toEqual([7, 7]);
 });

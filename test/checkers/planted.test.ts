@@ -25,6 +25,7 @@ import { checkAtMostOnce } from "../../src/checkers/at-most-once.ts";
 import { checkMajorityServes } from "../../src/checkers/majority.ts";
 import { checkQuorumReads, checkSessionWrites, checkSessions } from "../../src/checkers/order.ts";
 import { checkProgress } from "../../src/checkers/progress.ts";
+import { checkUndone } from "../../src/checkers/undone.ts";
 import { checkSoleWriters, SOLE_WRITER } from "../../src/checkers/sole-writer.ts";
 import { checkVersions } from "../../src/checkers/versions.ts";
 import { A, B, BLIND, PLAIN, Story, seen, version } from "../support/story.ts";
@@ -465,6 +466,20 @@ const CLUSTERS: readonly Planted[] = [
       return checkSoleWriters(story.history, {
         wasWidespread: () => false,
       });
+    },
+  },
+  {
+    invariant: "undone",
+    what: "an earlier put has replaced a later one",
+    run: (isBad) => {
+      const put = (value, sentMs) => ({
+        value,
+        sentMs,
+        overMs: sentMs + 1,
+        isAcknowledged: true,
+        told: value,
+      });
+      return checkUndone("k", [put("queued", 0), put("done", 5)], [isBad ? "queued" : "done"]);
     },
   },
   {

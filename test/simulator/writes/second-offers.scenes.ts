@@ -6,7 +6,7 @@ import { decodeRecord } from "../../../src/causality/record.ts";
 import { PeerError } from "../../../src/cluster/peers/peer-messages.ts";
 import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import type { Scenes } from "../../planted/scenes.ts";
-import { DELETE, KEYED, Key, ONE, PATH, contextOf, dropAt, put, unless } from "./one-key.ts";
+import { ALL, DELETE, KEYED, Key, ONE, PATH, contextOf, dropAt, put, unless } from "./one-key.ts";
 
 const TOUCH = "/v1/touch/b/k";
 const FIRST = { ...KEYED, "X-Attempt": "first" };
@@ -115,7 +115,33 @@ function neverStored(seed: number): string {
     key.ask(key.b, put("new"));
     return key.expect("new");
   };
-  return [{}, LWW, CACHE].map(wrongOf).join("");
+  return [{}, LWW].map(wrongOf).join("");
+}
+
+function cacheHasLostFollower(seed: number): string {
+  const key = new Key(seed, {}, CACHE);
+  const { status } = offerTwice(key, put("queued"), () => {
+    key.ask(key.a, put("done"));
+    key.cluster.crash(key.a);
+    key.cluster.restart(key.a);
+  });
+  return key.expect("absent") || unless(status === 504, { status });
+}
+
+/** The follower's coordinator knows the first version only from its context. */
+function followerElsewhere(seed: number): string {
+  const key = new Key(seed, {}, LWW);
+  const { cluster, a, b, c } = key;
+  dropAt(cluster, a, "merge");
+  const work = () => {
+    const read = key.ask(a, { headers: ONE });
+    const { clock, cluster: known } = key.local(b);
+    known.aside.set(key.local(a).id, { untilMs: clock.monoMs() + 50 });
+    key.ask(b, put("done", { ...ONE, ...contextOf(read) }));
+  };
+  for (const node of [b, c]) dropAt(cluster, node, "read", (to) => to === key.local(a).id);
+  offerTwice(key, put("queued"), work, { from: c });
+  return key.expect("done");
 }
 
 /** The clock of the forwarder is ahead of that of the first coordinator. */
@@ -226,6 +252,23 @@ function afterShortCut(options: object, delayMs = 0) {
       wrongOf(put("missed"), {}, "a") || wrongOf(DELETE, {}, "b") || wrongOf(put("x"), FIRST, "c")
     );
   };
+}
+
+/** Two such records do not fit into the memory for large writes together. */
+function roundOfLargeRecord(seed: number): string {
+  const memory = {
+    limitBytes: 256 << 20,
+    hasRoomFor: () => true,
+    collectIfShort() {},
+    collect() {},
+  };
+  const key = new Key(seed, { ports: () => ({ memory }) }, { valueBytesMax: 8 << 20 });
+  const large = "x".repeat(3 << 20);
+  for (const last of "ab") key.ask(key.a, put(large + last, ALL));
+  missWhileCutOff(key, put("missed"));
+  key.ask(key.a, put(large));
+  const { status } = key.cluster.request(key.b, PATH);
+  return unless(status === 200, { status });
 }
 
 function keptSiblings(seed: number): string {
@@ -342,6 +385,8 @@ export const SECOND_OFFER_SCENARIOS: Readonly<Record<string, (seed: number) => s
   "a write that is still current keeps its version": unfollowed,
   "a write that is found beside another does not replace that one": besideConcurrent,
   "a write that the silent node has not stored succeeds": neverStored,
+  "a cache that has lost the follower does not store the write again": cacheHasLostFollower,
+  "a follower under lww records the version that it has read": followerElsewhere,
   "a clock that is ahead undoes no follower": besideFastClock,
   "a second version is older than a follower that it has not met": unheardFollower,
   "a second coordinator asks a quorum for the first version": onlyQuorumKnows,
@@ -350,6 +395,7 @@ export const SECOND_OFFER_SCENARIOS: Readonly<Record<string, (seed: number) => s
   "no offer is dated, and no value reported, beside an older member": besideOlderMember,
   "a blind put replaces the value that its coordinator has missed": afterShortCut({}),
   "an early response waits for the second round": afterShortCut({}, 20),
+  "a second round needs no memory beside its write's": roundOfLargeRecord,
   "a bucket that keeps siblings has no second round": keptSiblings,
   "the duplicates of a dropped value go with it": listOfDropped,
   "two blind puts do not drop each other": twoAtOnce,

@@ -3,6 +3,7 @@ import { deepStrictEqual as expectEqual } from "node:assert";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 import { expectWhole, get, remove } from "../../support/sim-requests.ts";
+import { Key, dropAt } from "./one-key.ts";
 
 const NOTICE_MS = 20_000;
 const DELAY_MS = 20;
@@ -64,6 +65,58 @@ function theWinnerIsDeleted(seed: number): void {
   expectEqual(values, ["absent"]);
 }
 
-export const RIVAL_REPLACEMENTS = [oneWinsAsAWhole, theWinnerIsEmptied, theWinnerIsDeleted];
+/** `race` sends a replacement that fails at the first replica, and one that succeeds at the second. */
+function expectAcknowledgedWins(seed: number, aheadMs: number, race): void {
+  const key = new Key(seed);
+  key.ask(key.a, requestOf({ replace: { roles: ["admin"] } }, { "X-Consistency": "ALL" }));
+  key.cluster.machines[key.a].clock.step(aheadMs);
+  key.cluster.world.run(10_000);
+  const headers = { "If-Match": key.ask(key.a).headers.get("ETag") };
+  const [failing, succeeding] = [["admin", "user"], ["user"]].map((roles) =>
+    requestOf({ replace: { roles } }, headers),
+  );
+  race(key, failing, succeeding);
+  expectEqual(key.shownAtLast(), '{"roles":["user"]}');
+}
+
+function theLoserHasAFastClock(seed: number): void {
+  expectAcknowledgedWins(seed, 2000, (key, failing, succeeding) => {
+    const { cluster, a, b } = key;
+    dropAt(cluster, a, "merge");
+    void cluster.send(a, PATH, failing);
+    cluster.world.run(100);
+    cluster.crash(a);
+    cluster.world.run(300);
+    key.ask(b, succeeding);
+  });
+}
+
+function theLoserHasReadSlowly(seed: number): void {
+  expectAcknowledgedWins(seed, 0, (key, failing, succeeding) => {
+    const { cluster, a, b } = key;
+    const { id, peers, clock } = key.local(a);
+    const send = peers.send.bind(peers);
+    peers.send = (to, request, timeoutMs, priority, waiter) =>
+      send(to, request, timeoutMs, priority, {
+        resolve: (reply) => clock.after(150, () => waiter.resolve(reply)),
+        reject: (thrown) => waiter.reject(thrown),
+      });
+    const sent = cluster.send(a, PATH, failing);
+    cluster.world.run(20);
+    peers.send = send;
+    key.local(b).cluster.aside.set(id, { untilMs: key.local(b).clock.monoMs() + 100 });
+    dropAt(cluster, b, "merge", (to) => to === id);
+    key.ask(b, succeeding);
+    expectEqual(cluster.world.runUntil(sent).status, 504);
+  });
+}
+
+export const RIVAL_REPLACEMENTS = [
+  oneWinsAsAWhole,
+  theWinnerIsEmptied,
+  theWinnerIsDeleted,
+  theLoserHasAFastClock,
+  theLoserHasReadSlowly,
+];
 
 export const NAMED_SCENES: Scenes = { "rival-replacements": scenariosOf(RIVAL_REPLACEMENTS) };

@@ -54,7 +54,6 @@ export class CacheKeys implements KeyProtocol {
   readonly reports: CacheReports;
   private readonly node: LocalNode;
   private readonly exact: ExactWrites;
-  #deletedHlc = 0;
 
   constructor(node: LocalNode) {
     this.node = node;
@@ -196,14 +195,13 @@ export class CacheKeys implements KeyProtocol {
     const held = caches.held(place)?.single;
     if (write.request.kind === "touch") return this.touch(write, held);
     const current = this.answer(place, held);
-    if (write.doubted.length > 0 && isAppliedAlready(write, held, node.id, this.#deletedHlc))
+    if (write.doubted.length > 0 && isAppliedAlready(write, held, node.id))
       return this.written(write, current, caches.held(place)!.record, EMPTY_BYTES);
     if (!exact.allows(write, current)) throw preconditionFailed(current);
     const { change, result } = exact.changeOf(write, current);
     if (change === undefined) return this.written(write, current, EMPTY_BYTES, result);
     if (change.kind === "delete") {
       caches.delete(place);
-      this.#deletedHlc = node.tick();
       return this.written(write, this.answer(place, undefined), EMPTY_BYTES, result);
     }
     const payload = exact.payloadOf(write, change, held);

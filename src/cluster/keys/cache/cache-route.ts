@@ -75,20 +75,17 @@ export class CacheRoute extends WriteRoute {
 
 /**
  * For a second offer (`replica/second-offer.ts`). A cache keeps neither write ids nor tombstones, so a put knows itself
- * by its value, and an absent key may have had it.
+ * by its value, and an absent key may have had it and a later value.
  *
- * @param deletedHlc when the primary has last deleted any key
  * @throws HutchError `write-indeterminate` if the write may have been applied and then replaced
  */
 export function isAppliedAlready(
   { request, offeredHlc, doubted }: PendingWrite,
   held: Dotted | undefined,
   primary: NodeId,
-  deletedHlc: number,
 ): boolean {
+  if (held === undefined ? request.kind === "delete" : held.counter <= offeredHlc) return false;
   const isOwnPut = request.kind === "put" && doubted.includes(primary);
-  const changedHlc = held?.counter ?? (isOwnPut ? deletedHlc : 0);
-  if (changedHlc <= offeredHlc) return false;
   if (isOwnPut && held !== undefined && equalBytes(held.payload.value, request.value)) return true;
   throw mayBeOvertaken();
 }

@@ -17,6 +17,7 @@ import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
 import { type Waiter, detour, promised, settle } from "../../../base/concurrency/waiter.ts";
+import { dependsOnStored } from "../../../quorum/operation.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Claim } from "../../local/replica/claims.ts";
 import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
@@ -272,10 +273,12 @@ class LocalWrite implements Decision, Waiter<void> {
     this.#nowMs = time.trusted.nowMsForWrite();
     plan.attempt = attemptOf(this.#write, this.#set);
     if (this.#write.doubted.length > 0) plan.secondOffer = this.#secondOffer();
-    if (request.condition.kind === "command") plan.readAgeMs = ageOfRead(this.#node, this.#write);
-    // This replica may have missed a delete with a timestamp from its future, which would hide the value from Redis.
-    else if (request.kind === "put") followFastestClock(this.#node, place.bucket, this.#nowMs);
-    else if (request.kind === "patch")
+    if (dependsOnStored(request)) plan.readAgeMs = ageOfRead(this.#node, this.#write);
+    // This replica may have missed a write with a timestamp from its future: a delete would hide the value from Redis,
+    // and a replacement of a CRDT would win against this one.
+    if (request.kind !== "delete" && request.condition.kind !== "command")
+      followFastestClock(this.#node, place.bucket, this.#nowMs);
+    if (request.kind === "patch")
       plan.hasOlderReaders = !this.#node.clusterVersion.isNewestFor(place.bucket);
     try {
       return data.replica.mint(place, request, this.#nowMs, plan);
@@ -312,7 +315,8 @@ class LocalWrite implements Decision, Waiter<void> {
     const round = this.#secondRound(this.#outcome!, this.#plan!);
     if (round === undefined) return this.#waiter.resolve(written);
     const waiter = new SecondRound(this.#node.data.answers, round.place, written, this.#waiter);
-    this.#here.coordinate(round, this.#set, waiter);
+    // The write still holds the memory for its record.
+    this.#node.work.deciding.add(new LocalWrite(this.#here, round, this.#set, waiter));
   }
 
   #secondRound(outcome: MintOutcome, plan: ReplicationPlan): PendingWrite | undefined {

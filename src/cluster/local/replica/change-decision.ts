@@ -8,6 +8,7 @@ import { type Change, decodeChange } from "../../../causality/change.ts";
 import { WRITE_AS_CRDT, changeParts, wrongType } from "../../../causality/change-parts.ts";
 import { withListKept } from "../../../causality/duplicates.ts";
 import { expiryOf } from "../../../causality/fold.ts";
+import { HLC_STEPS_PER_MS } from "../../../causality/hlc.ts";
 import { maxHlc } from "../../../causality/lww.ts";
 import { hasPieces, partBytes, piecesOf } from "../../../causality/pieces.ts";
 import type { Record } from "../../../causality/record.ts";
@@ -20,11 +21,14 @@ import {
   isNever,
 } from "../../../quorum/operation.ts";
 import { sizeRemedy } from "../../../quorum/whole-value.ts";
+import { STALE_READ_MS } from "./command-write.ts";
 import type { WriteDecision, WriteSetting } from "./write-decision.ts";
 
 export interface UpdateSetting extends WriteSetting {
   /** A node of the previous release may get the record, in this cluster or in a linked one. */
   readonly hasOlderReaders?: boolean;
+  /** How long ago the read for its condition began. */
+  readonly readAgeMs?: number;
 }
 
 /** Returns, rather than throws, the error of a change that cannot be applied. */
@@ -80,6 +84,7 @@ function changed(before: Record, request: WriteRequest, setting: UpdateSetting):
     neverExpires: isNever(request.expiry),
     form: setting.hasOlderReaders === true ? "fieldwise" : "whole",
     bytesMax: properties.valueBytesMax,
+    rank: rankOf(setting),
   });
   const after = withListKept(before, updated, actor, setting.settledHlc);
   refuseGrowth(before, after, properties);
@@ -104,6 +109,11 @@ function applied(before: Record, change: Change, setting: ReplaceSetting): Recor
       'Cannot change the key: "replace" takes no causal context; send the ETag in If-Match instead',
     );
   return replaceParts(before, step.json, setting);
+}
+
+/** Another coordinator may have acknowledged a replacement during a slow read, and this one must not win against it. */
+function rankOf({ counter, readAgeMs = 0 }: UpdateSetting): number {
+  return readAgeMs < STALE_READ_MS ? counter : counter - Math.ceil(readAgeMs) * HLC_STEPS_PER_MS;
 }
 
 /** The expiry that a request specifies, in Unix ms, or 0 for none. */

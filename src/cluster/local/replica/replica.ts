@@ -311,6 +311,7 @@ export class Replica {
     // A fallback node forgets its parts when it has handed them off.
     const holder = actor === this.name.actor ? actor : undefined;
     const setting = {
+      readAgeMs: plan.readAgeMs ?? 0,
       properties,
       context,
       actor,

@@ -4,7 +4,7 @@
  *   before --(drop and mark as superseded the versions in the context)--> kept --(append the new dot)--> after
  *
  * The context is:
- *   lww bucket, command    all versions on the coordinator; the client's own context only moves the clock
+ *   lww bucket, command    all versions on the coordinator, and those that the client has seen
  *   a client context       exactly that, even if the coordinator lacks those versions: the signature proves that a node
  *                          of this cluster issued it. One that covers nothing counts as none beside a condition
  *   a delete without one   all versions on the coordinator
@@ -164,7 +164,7 @@ function supersededBy(
   { properties, context: given }: WriteSetting,
 ): CausalContext {
   if (properties.conflicts === "lww" || request.condition.kind === "command")
-    return contextOf(before);
+    return contextOf(given === undefined ? before : supersede(before, given));
   const context = given && yieldsToCondition(given, request) ? undefined : given;
   if (context !== undefined) return context;
   if (request.kind === "delete" || properties.blindPut === "supersede") return contextOf(before);
