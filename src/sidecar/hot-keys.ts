@@ -6,6 +6,7 @@
  * - It serves none later than `HOT_MS_MAX` after that request began, so a revoked token gets nothing after that. The
  *   exception is an outage (`outage.ts`): then it serves up to the caller's bound, unless a node has refused its token.
  * - It serves none after its value has expired, or after a request that may have written its key has ended.
+ * - A read that arrives in an outage and gets a kept result leaves nothing behind, except the one that loads it anew.
  */
 import {
   type Loaded,
@@ -45,6 +46,8 @@ interface HotAnswer {
   shownAgeMs: number | undefined;
   /** The `standing` of its token when its request began; `undefined` if it must not be reused. */
   readonly standing: number | undefined;
+  /** It has been served in an outage, and the load of that read goes on. */
+  isReloading: boolean;
 }
 
 /** Reads the key from a node, which may add this much staleness. */
@@ -83,6 +86,15 @@ export class HotKeys {
       `${head.authorization ?? ABSENT}\n${head.accept ?? ABSENT}\n` +
       `${request.headers.get("accept-encoding") ?? ABSENT}\n` +
       `${consistency === undefined ? ABSENT : encodeURIComponent(consistency)}\n`;
+    const kept = (): Recent<HotAnswer> | undefined => {
+      const last = this.#recent.last(this.#nameOf(named), level);
+      if (last === undefined || last.result.standing !== this.#tenants.of(incoming).standing)
+        return undefined;
+      const ageMs = last.age.ms;
+      return ageMs <= boundMs && ageMs < last.result.expiresAtAgeMs ? last : undefined;
+    };
+    const inOutage = this.#outage.lasts() ? kept() : undefined;
+    if (inOutage?.result.isReloading) return this.#hit(inOutage);
     const found = this.#recent.read(
       this.#nameOf(named),
       level,
@@ -91,13 +103,6 @@ export class HotKeys {
       (allowedMs) => this.#loaded(incoming, allowedMs),
     );
     if (!(found instanceof Promise)) return this.#hit(found);
-    const kept = (): Recent<HotAnswer> | undefined => {
-      const last = this.#recent.last(this.#nameOf(named), level);
-      if (last === undefined || last.result.standing !== this.#tenants.of(incoming).standing)
-        return undefined;
-      const ageMs = last.age.ms;
-      return ageMs <= boundMs && ageMs < last.result.expiresAtAgeMs ? last : undefined;
-    };
     const loading = found.then(responseOf);
     return kept() === undefined ? loading : this.#loadedOrKept(incoming, loading, kept);
   }
@@ -154,7 +159,10 @@ export class HotKeys {
       await within(isSettled, deadlineMs - platform.nowMs());
     }
     const recent = outage.lasts() ? kept() : undefined;
-    return recent === undefined ? loading : this.#hit(recent);
+    if (recent === undefined) return loading;
+    recent.result.isReloading = true;
+    void isLoaded.then(() => (recent.result.isReloading = false));
+    return this.#hit(recent);
   }
 
   /** 0 for no bound, and for one that a node will refuse. */
@@ -171,6 +179,7 @@ function isPlain(incoming: Incoming): boolean {
   if (head.hasRareOptions || head.session !== undefined) return false;
   if (incoming.timeout !== undefined && incoming.timeoutMs === undefined) return false;
   if (!incoming.hasQuery) return true;
+  if (incoming.url[incoming.pathEnd] === "#") return false;
   const names = incoming.query?.names();
   return !!names?.every(
     (name, at) => PLAIN_PARAMETERS.includes(name) && names.indexOf(name) === at,
@@ -194,6 +203,7 @@ async function loadedOf(
     expiresAtAgeMs: Math.min(ageMs ?? 0, allowedMs) + leftMs,
     shownAgeMs: ageMs,
     standing: isKept && !isLong ? standing : undefined,
+    isReloading: false,
   };
   // A failure says nothing about the key, so it counts as too large to replace the kept result.
   let bytes = status >= 500 || status === 429 ? Infinity : (result.body?.length ?? 0);

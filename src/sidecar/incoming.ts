@@ -100,6 +100,8 @@ export class Incoming extends RequestContext {
     this.request.headers.forEach((value, name) => {
       if (!OWN_HEADERS.has(name)) headers[name] = value;
     });
+    // The sidecar reads the results of a batch, so a proxy must not compress them.
+    if (!this.named && this.path === "/v1/batch") delete headers["accept-encoding"];
     return headers;
   }
 

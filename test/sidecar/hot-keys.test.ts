@@ -91,6 +91,14 @@ test.each<[string, Record<string, string>, string?]>([
   },
 );
 
+test("a key with a raw # does not get the result of the key before it", async () => {
+  const { side } = start();
+  const headers = { ...ALICE, "X-Max-Staleness": "1m" };
+  const statusOf = async (target: string): Promise<number> =>
+    (await side.sidecar.answer(new Request(`http://localhost${target}`, { headers }))).status;
+  expect([await statusOf(KEY), await statusOf(`${KEY}#`)]).toEqual([200, 400]);
+});
+
 test("a revoked token gets nothing after 5 s, and a refusal is not kept", async () => {
   const { cluster, side, get } = start();
   const answer = cluster.handler;
@@ -236,6 +244,26 @@ describe("in an outage", () => {
     cluster.answer = answer;
     cluster.handler = (_, node) => node.problem(401, "unauthenticated", "no");
     await soon("the refusal", async () => (await get(HOUR)).status === 401);
+  });
+
+  test("the reads that get a result leave one load behind, and no request of their own", async () => {
+    const { cluster, side, read } = await startAged();
+    const [refusing, loads] = [Promise.withResolvers<void>(), [] as string[]];
+    cluster.answer = async (node, { url }) => {
+      if (url.endsWith(KEY)) await (loads.push(url), refusing.promise);
+      return node.problem(503, "unavailable", "no");
+    };
+    for (let count = 0; count < 30; count++) expect(await read(HOUR)).toBe("Bearer alice 1");
+    const [hedgedCount, isIdle] = [
+      loads.length,
+      async () => !(await side.metric("waiting_requests")),
+    ];
+    refusing.resolve();
+    await soon("the end of the load", isIdle);
+    // Each load has at most two hedges.
+    expect(loads.length).toBeLessThanOrEqual(3);
+    await read(HOUR);
+    await soon("the next load", () => loads.length > hedgedCount);
   });
 
   test("a read does not wait for nodes that hang", async () => {

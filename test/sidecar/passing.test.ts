@@ -71,6 +71,23 @@ test("target, headers and encoded bodies pass unchanged, also empty headers", as
   expect(response.headers.toJSON()).toMatchObject(headers);
 });
 
+test("a proxy that compresses hides no unknown outcome in the results of a batch", async () => {
+  const { cluster, side } = start();
+  const text = JSON.stringify({
+    results: [{ status: 412, problem: { code: "precondition-failed" } }],
+  });
+  cluster.handler = ({ headers }, node) => {
+    if (cluster.seen.length === 1) return node.unknownOutcome();
+    if (!headers["accept-encoding"]?.includes("gzip")) return node.respond(text);
+    return node.respond(Bun.gzipSync(text), 200, { "Content-Encoding": "gzip" });
+  };
+  const body = JSON.stringify({ ops: [{ op: "delete", bucket: "b", key: "k", ifMatch: "*" }] });
+  const response = await side.call("/v1/batch", { method: "POST", body });
+  expect(await response.json()).toMatchObject({
+    results: [{ status: 504, problem: { code: "write-indeterminate" } }],
+  });
+});
+
 test("a key with a raw # is refused, and not cut to another key", async () => {
   const { cluster, side } = start();
   const response = await side.sidecar.answer(
