@@ -28,6 +28,7 @@ import {
 } from "./effects.ts";
 import { dismissalOf } from "./dismissal.ts";
 import type { Incoming } from "./incoming.ts";
+import { Grace } from "./leaving-callers.ts";
 import type { LongAnswers } from "./long-answers.ts";
 import type { CallersRequest, Nodes } from "./nodes.ts";
 import type { Tenant } from "./tenants.ts";
@@ -91,6 +92,8 @@ export class Forwarding {
     const isKnown = this.#bucket !== undefined && recognition.isKnown(this.#bucket);
     const isWrite = effect !== "read";
     const isLong = isOutgoing(body) || !(named || incoming.isWatch);
+    const { platform } = nodes.transport.options;
+    const grace = isWrite && !isLong ? new Grace(platform, incoming.signal) : undefined;
     const request: CallersRequest = {
       authorization: head.authorization,
       method: incoming.isRead && isWrite ? "POST" : (method as WireRequest["method"]), // a node refuses the others
@@ -98,6 +101,7 @@ export class Forwarding {
       body,
       hasNewKey: this.#hasOwnKey || head.isFirstAttempt,
       onInit: (init: TimedInit) => {
+        grace?.admitAttempt();
         init.timing = incoming.timing;
         // The transport's own way would drop the empty ones.
         Object.assign(init.headers!, headers); // `requestInit` has made them
@@ -111,7 +115,7 @@ export class Forwarding {
       owners: named ? nodes.ownersOf(named, isWrite) : namedNodeOf(incoming),
       timeoutMs: this.#timeoutMs(headers, isLong),
       kind: isLong ? "long" : undefined,
-      signal: incoming.signal,
+      signal: (grace ?? incoming).signal,
       tenant: this.#tenant,
       isSmall: named !== undefined && !isOutgoing(body),
       mayMove: effect === "touch" || (isKnown && mayMove(body, head.consistency, isPlain)),

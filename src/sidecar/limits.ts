@@ -29,3 +29,9 @@ export const LONG_ANSWERS_BYTES_MAX: number = 64 * 1024 * 1024;
 export const HOT_MS_MAX: number = 5000;
 /** The mean time between two readings of the ring. */
 export const RING_EVERY_MS: number = 10_000;
+/** As at a node, a longer gap between two turns of the event loop is a stall. */
+export const STALL_MS: number = 250;
+/** The requests that have queued up in a stall are read within as long again, and at the latest within this time. */
+export const AFTER_STALL_MS_MAX: number = 1000;
+/** A write outlives its caller until it is this old. That is less than a stall, so a stalled node sees the close. */
+export const GRACE_MS: number = 200;

@@ -22,6 +22,7 @@ import { type Effect, effectOf } from "./effects.ts";
 import { Forwarding, namedNodeOf } from "./forwarding.ts";
 import { HotKeys } from "./hot-keys.ts";
 import { Incoming } from "./incoming.ts";
+import { Stalls } from "./leaving-callers.ts";
 import { LongAnswers } from "./long-answers.ts";
 import { Nodes, type NodesOptions } from "./nodes.ts";
 import { Outage } from "./outage.ts";
@@ -55,6 +56,7 @@ export class Sidecar {
   readonly #longAnswers: LongAnswers;
   readonly #metrics: SidecarMetrics;
   readonly #times: RequestTimes;
+  readonly #stalls: Stalls;
   readonly #stopping = new AbortController();
 
   constructor(options: SidecarOptions) {
@@ -65,6 +67,7 @@ export class Sidecar {
     this.#cors = origins.length > 0 ? new Cors(origins) : undefined;
     this.#nodes = nodes;
     this.#streams = new Streams(platform);
+    this.#stalls = new Stalls(platform);
     this.#admission = new Admission(options);
     this.#bodies = new Bodies(platform, this.#admission, limits);
     this.#longAnswers = new LongAnswers(platform, limits);
@@ -88,12 +91,14 @@ export class Sidecar {
   /** Begins to follow the ring. Requests are served without it too. */
   start(): void {
     void this.#nodes.follow(this.#stopping.signal);
+    this.#stalls.start();
   }
 
   /** Ends the watches and the work in the background. Other requests go on. */
   stop(): void {
     this.#stopping.abort();
     this.#streams.stop();
+    this.#stalls.stop();
   }
 
   answer(request: Request, server?: Partial<HttpServer>): Answer {
@@ -196,7 +201,10 @@ export class Sidecar {
       const longAnswers = this.#longAnswers;
       const answer = await this.#bodies.use(incoming, tenant, effect, (given) => {
         body = given;
-        return new Forwarding(this.#nodes, incoming, tenant, effect, body).run({ longAnswers });
+        const forwarding = new Forwarding(this.#nodes, incoming, tenant, effect, body);
+        const waking = effect === "read" ? undefined : this.#stalls.expectCaller(incoming.signal);
+        const run = (): Promise<NodeAnswer> => forwarding.run({ longAnswers });
+        return waking ? waking.then(run) : run();
       });
       outcome = answer;
       // The caller must not send its next request on a connection that is about to end.

@@ -5,8 +5,10 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startHttpServer } from "../../src/bun/socket/http-server.ts";
+import { sidecarPlatform } from "../../src/cli/sidecar/run-sidecar.ts";
 import { OUTAGE_MS_MAX } from "../../src/client/transport/retry-policy.ts";
 import { loggerTo, silentLogger } from "../../src/ports/logger.ts";
+import { STALL_MS } from "../../src/sidecar/limits.ts";
 import { freePort } from "../harness/free-port.ts";
 import { pageText } from "../harness/pages.ts";
 import { hutchProgram } from "../harness/program.ts";
@@ -284,6 +286,57 @@ test("before it closes a shared port, it goes on serving and asks callers to rec
   await soon("the drain", async () => (await connection()) === "close");
   expect([await connection(), await connection()]).toEqual(["close", "close"]);
   child.kill("SIGKILL");
+});
+
+/** Resolves when a PUT and the end of the caller's half of the connection are with the kernel. */
+function putAndHalfClose(port: number, key: string): Promise<void> {
+  const request = `PUT /v1/kv/b/${key} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nv`;
+  return new Promise((resolve, reject) => {
+    connect(port, "127.0.0.1").on("error", reject).resume().end(request, resolve);
+  });
+}
+
+test("a write whose caller closes at once gets one attempt, and its node sees the close", async () => {
+  const cluster = new MockCluster(2);
+  const values: string[] = [];
+  cluster.handler = async ({ target, request }, node) => {
+    values.push(await request.text());
+    return target.endsWith("/hung") ? NEVER : node.problem(503, "unavailable", "safe");
+  };
+  // Its clock stands, so a busy machine is no stall.
+  const platform = { ...sidecarPlatform(cluster.urls, "", silentLogger), nowMs: () => 0 };
+  const side = startSidecar(cluster.urls, { platform });
+  const keys = ["a", "b", "c", "d", "e", "f", "g", "hung"];
+  for (const [index, key] of keys.entries()) {
+    await putAndHalfClose(side.server.port, key);
+    await soon(`the write of ${key}`, () => values.length > index);
+  }
+  await soon("their end", async () => (await side.metric("waiting_requests")) === 0);
+  await soon("the close", () => cluster.seen.at(-1)!.request.signal.aborted);
+  expect(cluster.seen.map(({ target }) => target)).toEqual(keys.map((key) => `/v1/kv/b/${key}`));
+  expect(values).toEqual(keys.map(() => "v"));
+});
+
+test("a write whose caller has left during a stall does not begin, and that of a caller who waits does", async () => {
+  const [cluster, port] = [new MockCluster(1), freePort()];
+  const child = spawn(["--url", cluster.urls[0]!, "--listen", `127.0.0.1:${port}`]);
+  const put = (key: string) =>
+    fetch(`http://127.0.0.1:${port}/v1/kv/b/${key}`, { method: "PUT", body: "v", proxy: false });
+  try {
+    await child.stdout.getReader().read();
+    await put("before");
+    child.kill("SIGSTOP");
+    await Bun.sleep(2 * STALL_MS);
+    for (let count = 0; count < 8; count++) await putAndHalfClose(port, "left");
+    const waiting = put("waiting");
+    child.kill("SIGCONT");
+    expect((await waiting).status).toBe(200);
+    await put("after");
+    const keys = cluster.seen.map(({ target }) => target.split("/").at(-1));
+    expect(keys).toEqual(["before", "waiting", "after"]);
+  } finally {
+    child.kill("SIGKILL");
+  }
 });
 
 test("it loads no module of a node", () => {
