@@ -1,6 +1,7 @@
 /** Answers with many MB of values, many at once: so many that they fit into memory, made in slices, and the same as short ones. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { STREAMS_MAX } from "../../src/http/request/answer-places.ts";
+import { WAYS } from "../sidecar/through.ts";
 import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "./fixture.ts";
 
@@ -72,35 +73,6 @@ describe("long answers", () => {
       await Promise.all(again.map((response) => response.body!.cancel()));
     });
 
-  test("a batch has been done when its answer begins: only reads that find no place fail", async () => {
-    const f = await stocked();
-    const send = () => f.send("POST /v1/batch", JSON.stringify({ ops: READS }), JSON_TYPE);
-    const held: Response[] = [];
-    while (held.length < STREAMS_MAX) held.push(await send());
-    const statuses = (await jsonOf(await send())).results.map(({ status }: any) => status);
-    expect(statuses).toEqual([503, 204]);
-    const { results } = await jsonOf(held.pop()!);
-    expect(results[0].value.length).toBe((3 * MIB) / 2);
-    expect((await jsonOf(await send())).results[0].status).toBe(200);
-    for (const response of held) await response.body!.cancel();
-  });
-
-  test("a change in a batch that finds no place for its value is told as done, without it", async () => {
-    const f = await stocked();
-    const patch = { set: { a: "x".repeat(2 * MIB) } };
-    const send = (key: string) => {
-      const ops = [{ op: "patch", bucket: "demo", key, patch }];
-      return f.send("POST /v1/batch", JSON.stringify({ ops }), JSON_TYPE);
-    };
-    const statusIn = async (response: Response) => (await jsonOf(response)).results[0].status;
-    const held: Response[] = [];
-    while (held.length < STREAMS_MAX) held.push(await send(`held-${held.length}`));
-    expect(await statusIn(await send("one-more"))).toBe(204);
-    expect(await statusIn(held.pop()!)).toBe(200);
-    expect(await statusIn(await send("again"))).toBe(200);
-    for (const response of held) await response.body!.cancel();
-  });
-
   test("64 films play at once, and one upload has the place of four", async () => {
     const f = await stocked();
     await f.kv.buckets.set("films", "put", { valueBytesMax: 2 ** 40 });
@@ -132,10 +104,41 @@ describe("long answers", () => {
     await Promise.all(playing.map((response) => response.body!.cancel()));
     expect(await upload()).not.toBe(503);
   });
+});
+
+describe.each(WAYS)("long answers %s", (_way, reached) => {
+  test("a batch has been done when its answer begins: only reads that find no place fail", async () => {
+    const f = reached(await stocked());
+    const send = () => f.send("POST /v1/batch", JSON.stringify({ ops: READS }), JSON_TYPE);
+    const held: Response[] = [];
+    while (held.length < STREAMS_MAX) held.push(await send());
+    const statuses = (await jsonOf(await send())).results.map(({ status }: any) => status);
+    expect(statuses).toEqual([503, 204]);
+    const { results } = await jsonOf(held.pop()!);
+    expect(results[0].value.length).toBe((3 * MIB) / 2);
+    expect((await jsonOf(await send())).results[0].status).toBe(200);
+    for (const response of held) await response.body!.cancel();
+  });
+
+  test("a change in a batch that finds no place for its value is told as done, without it", async () => {
+    const f = reached(await stocked());
+    const patch = { set: { a: "x".repeat(2 * MIB) } };
+    const send = (key: string) => {
+      const ops = [{ op: "patch", bucket: "demo", key, patch }];
+      return f.send("POST /v1/batch", JSON.stringify({ ops }), JSON_TYPE);
+    };
+    const statusIn = async (response: Response) => (await jsonOf(response)).results[0].status;
+    const held: Response[] = [];
+    while (held.length < STREAMS_MAX) held.push(await send(`held-${held.length}`));
+    expect(await statusIn(await send("one-more"))).toBe(204);
+    expect(await statusIn(held.pop()!)).toBe(200);
+    expect(await statusIn(await send("again"))).toBe(200);
+    for (const response of held) await response.body!.cancel();
+  });
 
   test("near the end of memory large values are refused in every form, and nothing else is", async () => {
     const memory = { isOver: false };
-    const f = await stocked({ memory });
+    const f = reached(await stocked({ memory }));
     await f.send("PUT /v1/kv/demo/small", "v");
     memory.isOver = true;
     for (const [, line, headers] of LONG)
@@ -146,7 +149,7 @@ describe("long answers", () => {
   });
 
   test("a long answer says what a short one says", async () => {
-    const f = await stocked();
+    const f = reached(await stocked());
     const value = await (await f.send("GET /v1/kv/demo/one")).text();
     const page = await jsonOf(await f.send("GET /v1/kv/demo?values=1"));
     expect(page).toMatchObject({ prefixes: [], cursor: "", complete: true, partial: false });
@@ -162,7 +165,7 @@ describe("long answers", () => {
   });
 
   test("a short one has its length, also where nothing but its head is wanted", async () => {
-    const f = await fixture();
+    const f = reached(await fixture());
     await f.send("PUT /v1/kv/demo/a", "é\0");
     for (const line of ["/v1/kv/demo?values=1", "/v1/kv/demo"]) {
       const head = await f.send(`HEAD ${line}`);

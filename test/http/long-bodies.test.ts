@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { RECORD_BOUNDS } from "../../src/http/keys/transfer-routes.ts";
 import { ROUTES } from "../../src/http/routes.ts";
+import { WAYS } from "../sidecar/through.ts";
 import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "./fixture.ts";
 
@@ -68,9 +69,11 @@ describe("long bodies", () => {
     expect(await jsonOf(response)).toMatchObject({ imported: 1 });
     expect(turns).toBeGreaterThan(5);
   });
+});
 
+describe.each(WAYS)("long bodies %s", (_way, reached) => {
   test("operation 1,001 of a batch is 413, whatever it and all behind it are; the first mistake refuses it", async () => {
-    const f = await fixture();
+    const f = reached(await fixture());
     const line = "POST /v1/batch";
     const large = async (body: string): Promise<Record<string, unknown>> =>
       problemOf(await f.send(line, body, JSON_TYPE), 413, "value-too-large");
@@ -96,7 +99,7 @@ describe("long bodies", () => {
   });
 
   test("a line of an import with more values than a record can have fails alone", async () => {
-    const f = await fixture();
+    const f = reached(await fixture());
     const meta = Array.from({ length: RECORD_BOUNDS.valuesMax + 1 }, (_, i) => `"${i}":""`).join();
     const lines = [
       `{"key":"a","value":"","meta":{${meta}}}`,
@@ -114,7 +117,7 @@ describe("long bodies", () => {
   });
 
   test("no route that takes JSON reads a million entries of it", async () => {
-    const f = await fixture();
+    const f = reached(await fixture());
     const routes = ROUTES.filter((route) => route.body?.schema !== undefined);
     expect(routes.length).toBeGreaterThan(8);
     for (const { method, path } of routes) {
@@ -122,12 +125,14 @@ describe("long bodies", () => {
       const line = `${method} ${path.replaceAll(/\{\w+\}/g, "n1")}${query}`;
       const list = path === "/v1/batch" ? "ops" : "changes";
       const body = `{"${list}":[${"{},".repeat(MIB / 4)}`;
-      await problemOf(await f.send(line, body, JSON_TYPE), 413, "value-too-large");
+      // A sidecar passes on a change of one node only with its name.
+      const headers = { ...JSON_TYPE, "X-Node": "n1" };
+      await problemOf(await f.send(line, body, headers), 413, "value-too-large");
     }
   });
 
   test("either alphabet of base64 is taken", async () => {
-    const f = await fixture();
+    const f = reached(await fixture());
     for (const valueB64 of ["-_-_", "+/+/", "-_8", "+/8="]) {
       const body = JSON.stringify({ ops: [{ op: "put", bucket: "demo", key: "k", valueB64 }] });
       await jsonOf(await f.send("POST /v1/batch", body, JSON_TYPE));

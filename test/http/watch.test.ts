@@ -4,7 +4,7 @@ import { EventSource as EventSource3 } from "eventsource-3";
 import { EMPTY_BYTES, utf8Text } from "../../src/base/bytes.ts";
 import type { WatchRequest } from "../../src/quorum/operation.ts";
 import { WatchStreams, watchLimit } from "../../src/http/exchange/watch-streams.ts";
-import { behindSidecar } from "../sidecar/through.ts";
+import { WAYS } from "../sidecar/through.ts";
 import { type Fixture, fixture as nodeFixture, problemOf } from "./fixture.ts";
 
 const WATCH = "GET /v1/watch/demo";
@@ -38,10 +38,7 @@ async function textUpTo({ body }: Response, end: RegExp): Promise<string> {
   return text;
 }
 
-describe.each([
-  ["at a node", (f: Fixture) => f],
-  ["through a sidecar", behindSidecar],
-])("GET /v1/watch/{bucket} %s", (_way, reached) => {
+describe.each(WAYS)("GET /v1/watch/{bucket} %s", (_way, reached) => {
   const fixture: typeof nodeFixture = (options) => nodeFixture(options).then(reached);
 
   test("tells changes as events, and the id in a frame of its own", async () => {

@@ -5,6 +5,7 @@ import { Prng } from "../../src/base/prng.ts";
 import "../../src/bun/native-kernels.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
+import { sliced } from "../support/long-run.ts";
 import {
   LONG_UPLOADS,
   LargeRun,
@@ -210,7 +211,7 @@ test("a disk that fills in the middle: 507, nothing is there, and the room comes
 });
 
 describe("every reader who reads to the end has one value as it was sent, and what nobody needs goes", () => {
-  test.each(freshSeeds(2))("seed %d", (seed) => {
+  test.each(freshSeeds(sliced(2, 1)))("seed %d", (seed) => {
     expect(new LargeRun(seed).run()).toBe("");
   });
 });

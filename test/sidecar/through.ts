@@ -59,7 +59,7 @@ export function startBehindSidecar(
 }
 
 /** Returns the fixture with a `send` that passes through a sidecar, without any socket. */
-export function behindSidecar(fixture: Fixture): Fixture {
+function behindSidecar(fixture: Fixture): Fixture {
   const send: Send = async (url, request) => {
     const response = await fixture.app.fetch(new Request(url, request));
     // The sidecar then has no time for a retry, and passes on a refusal at once.
@@ -74,6 +74,12 @@ export function behindSidecar(fixture: Fixture): Fixture {
   };
   return { ...fixture, send: senderTo(answer) };
 }
+
+/** For `describe.each`. */
+export const WAYS: [way: string, reached: (fixture: Fixture) => Fixture][] = [
+  ["at a node", (fixture) => fixture],
+  ["through a sidecar", behindSidecar],
+];
 
 function sidecarOf(
   urls: string[],

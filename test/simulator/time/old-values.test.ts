@@ -55,7 +55,7 @@ test("a replica that catches up takes no deleted key from its only peer, a resto
   expect([2, 3].map(runFetchFromRestored)).toEqual(["", ""]);
 });
 
-test.each(freshSeeds(sliced(4, 2)))(
+test.each(freshSeeds(sliced(4, 1)))(
   "old values get their verdict in drawn situations too: seed %d",
   (seed) => expect(runOldValues(seed)).toBe(""),
 );

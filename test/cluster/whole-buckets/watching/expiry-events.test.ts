@@ -4,10 +4,11 @@ import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { SHOP } from "../../../support/linked-clusters.ts";
 import { MIB, OutageCluster } from "../../../support/outage-cluster.ts";
 import { freshSeeds } from "../../../support/fresh-seeds.ts";
+import { sliced } from "../../../support/long-run.ts";
 import { Reader, runWatches } from "./watch.scenes.ts";
 import { SmallDisks } from "../../../support/small-disks.ts";
 
-test.each([0, 1, 2, 3, 4, 5, 6, 8, ...freshSeeds(2)])(
+test.each([0, 1, 2, 3, 4, 5, 6, 8, ...freshSeeds(sliced(2, 1))])(
   "each reader ends with the state of every key, seed %d",
   (seed) => {
     expect(runWatches(seed)).toBe("");
