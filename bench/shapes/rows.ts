@@ -81,11 +81,14 @@ function page(limit: number, values = false): Call<StoreCaller> {
   };
 }
 
-const tenOfUser: Call<StoreCaller> = (caller, data) => {
-  const first = 10 * randomBelow(data.keyCount / 10);
-  const range = { prefix: groupOf(data, first), limit: 1000, values: true };
-  return expectPage(caller, data, range, first, 10);
-};
+/** @param end of the prefix, as for `slice` */
+function tenOfUser(end?: number): Call<StoreCaller> {
+  return (caller, data) => {
+    const first = 10 * randomBelow(data.keyCount / 10);
+    const range = { prefix: groupOf(data, first).slice(0, end), limit: 1000, values: true };
+    return expectPage(caller, data, range, first, 10);
+  };
+}
 
 const survivors: Call<StoreCaller> = (caller, data) =>
   expectPage(caller, data, { limit: 10 }, data.keyCount - 10);
@@ -141,8 +144,9 @@ export const ROWS: readonly Row[] = [
   row("names-100kb", "list 100 names of values of 100 KB", VALUES_100KB, page(100)),
   row("values-100kb", "list ten values of 100 KB", VALUES_100KB, page(10, true)),
   row("after-deleted", "list the ten keys after 50,000 deleted ones", DELETED, survivors),
-  row("user-ten", "list a user's ten keys with values, among 200,000", ORDERS, tenOfUser),
-  row("group-ten", "list a group's ten keys with values, among 200,000", GROUPED, tenOfUser),
+  row("user-ten", "list a user's ten keys with values, among 200,000", ORDERS, tenOfUser()),
+  row("user-ten-bare", "the same by a prefix without its separator", ORDERS, tenOfUser(-1)),
+  row("group-ten", "list a group's ten keys with values, among 200,000", GROUPED, tenOfUser()),
   row("group-newest", "list the newest 20 of a group of a million keys", ONE_GROUP, newest),
   row("user-get", "get a user's key in an ordinary bucket", ORDERS, get),
   row("group-get", "get a key of a group", GROUPED, get),

@@ -15,7 +15,6 @@ import { flushMemtable } from "../../src/storage/memory/flush-memtable.ts";
 import { Memtable } from "../../src/storage/memory/memtable.ts";
 import { removeTable } from "../../src/storage/remove-unused.ts";
 import { alwaysDue } from "../../src/storage/table/block-summary.ts";
-import { TABLE_FORMAT_VERSION } from "../../src/storage/table/footer.ts";
 import type { TableMetadata } from "../../src/storage/table/table-metadata.ts";
 
 export interface Trial {
@@ -38,7 +37,7 @@ const environment = {
 const common = {
   blockBytes: 2048,
   blobValueBytes: Infinity,
-  tableVersion: TABLE_FORMAT_VERSION,
+  hasPrefixFilter: true,
   isUncompressed: compression !== "zstd",
 };
 
@@ -48,7 +47,7 @@ function filled(id: number, length: number): Memtable {
   const memtable = new Memtable(MEMTABLE_BYTES, id, 0);
   const value = new Uint8Array(length);
   for (let sequence = id * 1e6; memtable.hasRoomFor(1, length + 64); sequence++) {
-    const key = utf8(`${prng.below(64)}/carts/user:${prng.u32()}`);
+    const key = utf8(`${10 + prng.below(64)}carts\0user:${prng.u32()}/cart`);
     value.set(prng.bytes(length / 2));
     memtable.put(PUT_ENTRY, key, value, sequence, prng.u32() | 0);
   }

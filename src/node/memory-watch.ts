@@ -38,7 +38,8 @@ export class MemoryWatch {
   }
 
   #record(meter: ProcessMeter): void {
-    const filterBytes = bloomBytesFor(this.#store.stats().entryCount);
+    const { entryCount, prefixFilterBytes } = this.#store.stats();
+    const filterBytes = bloomBytesFor(entryCount) + prefixFilterBytes;
     const dataBytes = this.#clients.buckets.cacheCommittedBytes() + filterBytes;
     this.trend.record(meter.memory().unmappedBytes, dataBytes);
   }

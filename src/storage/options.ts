@@ -60,6 +60,10 @@ export interface StoreOptions {
   readonly onDamagedLog?: "refuse" | "quarantine";
   /** Heap for decompressed blocks and for blocks read without a map. Default 32 MiB. */
   readonly blockCacheBytes: number;
+  /** Heap for the prefix filters of tables, which only scans load (`prefix-filters.ts`). No limit if omitted. */
+  readonly prefixFilterBytes?: number;
+  /** Do new tables get a prefix filter, and so the format version 3? Default: no. */
+  readonly writesPrefixFilters?: () => boolean;
   /** `map`: tables are mmapped. `read`: pread only, for file systems whose maps cannot be trusted. */
   readonly readMode: "map" | "read";
   /**

@@ -19,6 +19,7 @@ export type ReadingJob =
   | "dead-bytes"
   | "scrub"
   | "cold-reads"
+  | "prefix-filters"
   | "bucket-sizes"
   | "size-survey"
   | "load"

@@ -9,15 +9,18 @@ import { ScanWaits } from "./cold/scan-waits.ts";
 import type { EntryIterator } from "./iterators/entry-iterator.ts";
 import { LevelIterator } from "./iterators/level-iterator.ts";
 import { MergingIterator } from "./iterators/merging-iterator.ts";
+import type { PrefixRuns, SortedRun } from "./iterators/prefix-runs.ts";
 import { ScanIterator } from "./iterators/scan-iterator.ts";
 import { VisibleIterator } from "./iterators/visible-iterator.ts";
 import type { LostRange } from "./levels/lost-ranges.ts";
 import type { WriteAheadLog } from "./log/write-ahead-log.ts";
+import { Memtable } from "./memory/memtable.ts";
 import { MemtableIterator } from "./memory/memtable-iterator.ts";
+import type { PrefixFilters } from "./prefix-filters.ts";
 import type { StoreView, ViewOwner } from "./store-view.ts";
 import type { Selection } from "./table/block-summary.ts";
 import { TableIterator } from "./table/table-iterator.ts";
-import type { Table } from "./table/table.ts";
+import { Table } from "./table/table.ts";
 
 export interface ScanOptions {
   /** As `iteratorWithLost`. */
@@ -37,8 +40,16 @@ export class Snapshot {
   private readonly durable: Promise<void> | undefined;
   private recentBlocks: CacheProbe["recentBlocks"] = undefined;
   private since: number | undefined = undefined;
+  readonly #filters: PrefixFilters;
 
-  constructor(views: ViewOwner, cold: ColdReads, log: WriteAheadLog, sequenceMax: number) {
+  constructor(
+    views: ViewOwner,
+    cold: ColdReads,
+    filters: PrefixFilters,
+    log: WriteAheadLog,
+    sequenceMax: number,
+  ) {
+    this.#filters = filters;
     this.view = views.pin();
     this.waits = new ScanWaits(cold, views, this.view);
     this.sequenceMax = sequenceMax;
@@ -98,6 +109,22 @@ export class Snapshot {
     return this;
   }
 
+  /** Where keys may be whose group, one of the first `groupCount`, is followed by `prefix`. It waits for nothing. */
+  runsWith(prefix: Uint8Array, groupCount: number): PrefixRuns {
+    assert(this.waits.mayRead, "a snapshot is open while it is read");
+    return this.#filters.runsWith(this.view, prefix, groupCount);
+  }
+
+  /** As `scan`, but only right for the keys with that prefix in the group of each seek. It reads no other run. */
+  scanWithin(filtered: PrefixRuns): ScanIterator {
+    if (this.since !== undefined) return this.scan();
+    assert(this.waits.mayRead, "a snapshot is open while it is read");
+    const probe = this.#probe();
+    const runs = filtered.runs.map((run) => this.#iteratorOf(run, probe));
+    const merged = new MergingIterator(runs, filtered);
+    return new ScanIterator(merged, this.view.lostRanges, probe, this.waits);
+  }
+
   /** False if its scans assume that the SSTables are cached. */
   get asksPageCache(): boolean {
     return this.waits.shouldAsk;
@@ -112,9 +139,7 @@ export class Snapshot {
     lostRanges: readonly LostRange[],
     selection: Selection | undefined,
   ): ScanIterator {
-    const probe = new CacheProbe();
-    probe.isOn = this.asksPageCache;
-    probe.recentBlocks = this.recentBlocks ??= new Map();
+    const probe = this.#probe();
     return new ScanIterator(this.merged(levels, probe, selection), lostRanges, probe, this.waits);
   }
 
@@ -125,13 +150,22 @@ export class Snapshot {
   ): EntryIterator {
     assert(this.waits.mayRead, "a snapshot is open while it is read");
     const { active, frozen } = this.view;
-    const runs: EntryIterator[] = [active, ...frozen].map(
-      (table) => new MemtableIterator(table, this.sequenceMax),
-    );
-    for (const table of levels[0]!) runs.push(new TableIterator(table, false, probe, selection));
-    for (const tables of levels.slice(1))
-      if (tables.length > 0) runs.push(new LevelIterator(tables, probe, selection));
-    return new MergingIterator(runs);
+    const sorted = levels.slice(1).filter(({ length }) => length > 0);
+    const runs = [active, ...frozen, ...levels[0]!, ...sorted];
+    return new MergingIterator(runs.map((run) => this.#iteratorOf(run, probe, selection)));
+  }
+
+  #iteratorOf(run: SortedRun, probe?: CacheProbe, selection?: Selection): EntryIterator {
+    if (run instanceof Memtable) return new MemtableIterator(run, this.sequenceMax);
+    if (run instanceof Table) return new TableIterator(run, false, probe, selection);
+    return new LevelIterator(run, probe, selection);
+  }
+
+  #probe(): CacheProbe {
+    const probe = new CacheProbe();
+    probe.isOn = this.asksPageCache;
+    probe.recentBlocks = this.recentBlocks ??= new Map();
+    return probe;
   }
 
   close(): void {

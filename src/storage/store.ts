@@ -31,6 +31,7 @@ import type { LostRange } from "./levels/lost-ranges.ts";
 import type { LogOwner } from "./log/log-format.ts";
 import type { Memtable } from "./memory/memtable.ts";
 import type { StoreOptions } from "./options.ts";
+import { PrefixFilters } from "./prefix-filters.ts";
 import { type Damage, Quarantine } from "./quarantine.ts";
 import { Ranges } from "./range/ranges.ts";
 import { ReadPath, type StoreRead } from "./read-path.ts";
@@ -57,6 +58,7 @@ export { peek } from "./peek.ts";
 export { Snapshot } from "./snapshot.ts";
 export type { FsyncMode, RetentionParameters, StoreOptions } from "./options.ts";
 export type { EntryIterator } from "./iterators/entry-iterator.ts";
+export type { PrefixRuns } from "./iterators/prefix-runs.ts";
 export type { ScanIterator } from "./iterators/scan-iterator.ts";
 export type { VisibleIterator } from "./iterators/visible-iterator.ts";
 export { type LostRange, clipRange, lostRangeOf, removeHealed } from "./levels/lost-ranges.ts";
@@ -102,6 +104,7 @@ export class Store {
   private readonly reclaimer: Reclaimer;
   private readonly quarantine: Quarantine;
   private readonly scrubber: Scrubber;
+  private readonly prefixFilters: PrefixFilters;
   /** Snapshots of the whole store in the data directory. */
   readonly diskSnapshots: DiskSnapshots;
   /** Sorted entries straight into tables. */
@@ -114,7 +117,6 @@ export class Store {
   /** The last sequence number that earlier processes have left. */
   readonly openedSequence: number;
   private ageTimer: Timer | undefined;
-  /** By format. Each edit of the manifest has its own sync, so simultaneous callers share one. */
 
   private constructor(tables: TableSet, owner: StoreOwner, lastSequence: number) {
     this.isNew = lastSequence === 0;
@@ -130,6 +132,7 @@ export class Store {
     this.writePath = new WritePath(tables, owner, this.flusher, this.space, lastSequence);
     this.admission = new Admission(tables, this.writePath, this.space);
     this.quarantine = new Quarantine(tables);
+    this.prefixFilters = new PrefixFilters(tables, this.cold, this.quarantine);
     this.scrubber = new Scrubber(tables, this.quarantine);
     this.dead = new DeadBytes(tables, this.quarantine);
     const { writePath, flusher, space, dead } = this;
@@ -343,7 +346,7 @@ export class Store {
   /** Pinned and consistent; the caller closes it. */
   snapshot(): Snapshot {
     const { log, lastSequence } = this.writePath;
-    return new Snapshot(this.views, this.cold, log, lastSequence);
+    return new Snapshot(this.views, this.cold, this.prefixFilters, log, lastSequence);
   }
 
   /** At most `count` + 1 short segments that stand for the keys in `[lower, upper)`. It reads nothing from disk. */
@@ -463,6 +466,7 @@ export class Store {
     this.failStop.isClosing = true;
     this.ageTimer?.cancel();
     this.cold.stop();
+    this.prefixFilters.stop();
     this.space.stop();
     this.admission.wake();
     this.quarantine.stop();
@@ -550,6 +554,7 @@ export class Store {
       quarantinedTables: quarantine.quarantinedCount,
       lostRanges: current.lostRanges.length,
       mappedTables: this.tables.mappedCount,
+      prefixFilterBytes: this.prefixFilters.bytes,
       pinnedViews: views.pinnedCount,
       coldWaits: this.cold.counters.waits,
       abandonedColdWaits: this.cold.counters.abandoned,

@@ -17,6 +17,9 @@ const TOOLS = /^src\/(checkers|simulated-world|simulator|cli\/sim)\//;
 
 /** What is called a decoder and is none, or is held elsewhere; a file stands for all that is in it. */
 export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
+  "sidecar/written-keys.ts":
+    "`JSON.parse` of a request that a node judges; `test/sidecar/hot-keys.test.ts`",
+  "sidecar/batch-results.ts": "edits the response of a node; `test/sidecar`",
   "adapters/next/packed.ts":
     "entries of a cache; whatever cannot be read is a miss; `adapters/next.test.ts`",
   "adapters/workers/kv-namespace.ts": "metadata, by `JSON.parse`; what is no JSON stays a text",

@@ -25,6 +25,7 @@ import {
 import { compressContent, contentBytesOf } from "../../src/storage/table/compression.ts";
 import { DecodedBlock } from "../../src/storage/table/decoded-block.ts";
 import { decodeFooter, encodeFooter, FOOTER_BYTES } from "../../src/storage/table/footer.ts";
+import { PrefixFilter, PrefixFilterWriter } from "../../src/storage/table/prefix-filter.ts";
 import {
   isSectionIntact,
   sectionChecksum,
@@ -51,12 +52,12 @@ const PATH = fileName("table", 7);
 const FILE_BYTES = 4096;
 
 const tableFile = fc
-  .tuple(fc.nat(), fc.integer({ min: 1, max: 2 ** 40 }), fc.boolean())
-  .map(([seed, id, isCompressible]) => {
+  .tuple(fc.nat(), fc.integer({ min: 1, max: 2 ** 40 }), fc.boolean(), fc.boolean())
+  .map(([seed, id, isCompressible, hasPrefixFilter]) => {
     const disk = new SimDisk({ seed: 1 });
     const entries = randomEntries(new Prng(seed), { count: 1 + (seed % 40), isCompressible });
     const compression = isCompressible ? zstdCompression : undefined;
-    writeTable(disk, id, entries, { blockBytes: 256, compression });
+    writeTable(disk, id, entries, { blockBytes: 256, compression, hasPrefixFilter });
     return readAll(disk, fileName("table", id));
   });
 
@@ -75,6 +76,8 @@ function readTable(input: Uint8Array): unknown {
   const { footer } = opened;
   const properties = opened.readProperties();
   const filter = opened.readBloomFilter().slice();
+  if (opened.prefixFilterRange.length > 0)
+    opened.readPrefixFilter().markGroups(input.subarray(0, 8), 0, 255, new Int32Array(8));
   opened.close();
   const disk = diskWith({ [fileName("table", footer.tableId)]: input });
   const metadata = { ...properties, ...footer, id: footer.tableId };
@@ -339,6 +342,21 @@ export const TABLE_DECODERS: readonly Decoder[] = [
     valid: properties.map(encodeProperties),
     decode: decodeProperties,
     encode: encodeProperties,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "prefix filter",
+    covers: ["storage/table/prefix-filter.ts decode"],
+    valid: fc.array(bytes, { maxLength: 8 }).map((keys) => {
+      const writer = new PrefixFilterWriter();
+      for (const key of keys) writer.add(key, 0, key.length, 0);
+      return writer.content();
+    }),
+    decode: (input) => {
+      const groups = new Int32Array(8);
+      PrefixFilter.decode(input).markGroups(input, 0, 255, groups);
+      return [...groups];
+    },
     refusals: ["decode"],
   }),
   decoder({

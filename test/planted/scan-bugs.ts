@@ -1,5 +1,6 @@
 /** Mistakes in listings and exports. */
 import type { Edit, PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const edit = (file: string, find: string, replace: string): Edit => ({
   file: `cluster/whole-buckets/listing/${file}.ts`,
@@ -22,6 +23,34 @@ const ofScenes = (name: string, what: string, ...edits: Edit[]): PlantedBug => (
 });
 
 export const SCAN_BUGS: readonly PlantedBug[] = [
+  {
+    name: "prefix-filter-misses-group",
+    what: "A table's prefix filter lacks a prefix that the key before has in another partition.",
+    edits: [
+      {
+        file: "storage/table/prefix-filter.ts",
+        find: "GROUP_BYTES + lengths[depth]! > sharedBytes",
+        replace: "sharedBytes > 0 ? lengths[depth]! > sharedBytes + 8 : true",
+      },
+    ],
+  },
+  bugOfTest(
+    "seek-speaks-for-unread-runs",
+    "A seek takes later partitions for empty in the runs that it has not read.",
+    ["storage/prefix-filters.test.ts", "listings equal a model"],
+    ["cluster/whole-buckets/listing/bucket-scan", "!filtered.areAllRead(partition)", "false"],
+  ),
+  {
+    name: "memtable-filter-stays-behind",
+    what: "A memtable's prefix filter lacks the entries that have followed its first listing.",
+    edits: [
+      {
+        file: "storage/memory/memtable-filter.ts",
+        find: "if (this.#catchUp())",
+        replace: "if (this.#offset > 1 || this.#catchUp())",
+      },
+    ],
+  },
   ofScenes(
     "scan-outlives-its-layout",
     "A scan takes the silence of former replicas for absence.",

@@ -153,6 +153,7 @@ export function inspectTable(disk: Disk, path: string): string[] {
       ...lines("bloom filter", () => [
         `  bloom filter ok: ${tableFile.readBloomFilter().length} bytes`,
       ]),
+      ...lines("prefix filter", () => prefixFilterLines(tableFile)),
       ...lines("properties", () => propertyLines(tableFile)),
       ...lines("block summaries", () => summaryLines(tableFile)),
       ...lines("run directory", () => directoryLines(tableFile)),
@@ -170,6 +171,13 @@ function lines(part: string, describe: () => string[]): string[] {
   } catch (thrown) {
     return [`  ${part} DAMAGED: ${messageOf(thrown)}`];
   }
+}
+
+function prefixFilterLines(tableFile: TableFile): string[] {
+  const { offset, length } = tableFile.prefixFilterRange;
+  if (length === 0) return [];
+  tableFile.readPrefixFilter();
+  return [`  prefix filter ok at ${offset} (${length})`];
 }
 
 function footerLines(footer: Footer): string[] {

@@ -9,7 +9,8 @@
  *   coordinated   flags u8: bit 0 replay, bit 1 result, bit 2 value omitted, bit 3 unsent bytes | context text |
  *                 record | nowMs, dropped varints | acks: n ok primary hinted durable varints | session text |
  *                 result, and unsent bytes varint, where the flags say so
- *   scan          flags u8: bit 0 more, bit 1 incomplete | count varint | key, record ...
+ *   scan          flags u8: bit 0 more, bit 1 incomplete, bit 2 skipped, bit 3 sought | those two varints |
+ *                 count varint | key, record ...
  *   failed        retry u8 | code text | message text | data text (JSON)
  *
  * A field without a width is a byte string with a varint length. The other replies are tables in `peer-messages.ts`.
@@ -112,6 +113,7 @@ const HOLDS_UNSEEN = 1 << 1;
 const HAS_MORE = 1;
 const IS_INCOMPLETE = 1 << 1;
 const HAS_SKIPPED = 1 << 2;
+const HAS_SOUGHT = 1 << 3;
 
 const RARE = kinds(REPLY_CODES, RARE_REPLIES);
 
@@ -180,14 +182,16 @@ function encodeCoordinated(writer: ByteWriter, reply: CoordinatedReply): void {
 }
 
 function encodeScanReply(writer: ByteWriter, reply: ScanReply): void {
-  const { entries, skippedCount } = reply;
+  const { entries, skippedCount, soughtCount } = reply;
   assert(entries.length <= SCAN_ENTRIES_MAX, "a page of a scan has at most 65,536 entries");
   writer.u8(
     (reply.hasMore ? HAS_MORE : 0) |
       (reply.isIncomplete ? IS_INCOMPLETE : 0) |
-      (skippedCount === undefined ? 0 : HAS_SKIPPED),
+      (skippedCount === undefined ? 0 : HAS_SKIPPED) |
+      (soughtCount === undefined ? 0 : HAS_SOUGHT),
   );
   if (skippedCount !== undefined) writer.varint(skippedCount);
+  if (soughtCount !== undefined) writer.varint(soughtCount);
   writer.varint(entries.length);
   for (const { key, record } of entries) {
     writer.bytes(key);
@@ -280,8 +284,9 @@ function decodeAcks(reader: ByteReader): AckCounts {
 }
 
 function decodeScanReply(reader: ByteReader): ScanReply {
-  const flags = readFlags(reader, HAS_MORE | IS_INCOMPLETE | HAS_SKIPPED);
+  const flags = readFlags(reader, HAS_MORE | IS_INCOMPLETE | HAS_SKIPPED | HAS_SOUGHT);
   const skipped = (flags & HAS_SKIPPED) !== 0 && { skippedCount: reader.varint() };
+  const sought = (flags & HAS_SOUGHT) !== 0 && { soughtCount: reader.varint() };
   const count = readCount(reader, SCAN_ENTRIES_MAX, 2);
   const entries: ScannedEntry[] = [];
   for (let i = 0; i < count; i++) entries.push({ key: reader.view(), record: reader.view() });
@@ -291,5 +296,6 @@ function decodeScanReply(reader: ByteReader): ScanReply {
     hasMore: (flags & HAS_MORE) !== 0,
     isIncomplete: (flags & IS_INCOMPLETE) !== 0,
     ...skipped,
+    ...sought,
   };
 }

@@ -113,10 +113,11 @@ function noteWork(exchange: Exchange, ...work: Parameters<typeof costOfPage>): v
   const [partitions, keys] = work;
   const { bucket, query, services } = exchange;
   addCost(exchange, costOfPage(...work));
+  // With prefix filters, a listing seeks only where its keys are.
   const isOfOneOwner =
-    partitions > 1 && keys <= OWNED_KEYS_MAX && isWholeGroup(query.bytes("prefix"));
+    partitions > keys + 1 && keys <= OWNED_KEYS_MAX && isWholeGroup(query.bytes("prefix"));
   if (isOfOneOwner && !isGroupedName(bucket))
-    services.admission.heavy.times.addGroupable(bucket, costOfPage(partitions, 0, 0, 0));
+    services.admission.heavy.times.addGroupable(bucket, costOfPage(partitions - keys, 0, 0, 0));
 }
 
 /** `ann/` would be a group. `users/ann/` would share one partition with all users, and `ann:` would read them all. */

@@ -1,6 +1,6 @@
 /** Checks the page cache for one reader before it touches the bytes of a file, and collects the misses. */
 import type { DiskFile } from "../../ports/disk.ts";
-import type { FileRange } from "../table/sparse-index.ts";
+import type { FileRange } from "../table/table-file.ts";
 
 /** A long range is checked and fetched in pieces of this size. */
 export const FETCH_BYTES_MAX = 1024 * 1024;

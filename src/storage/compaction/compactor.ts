@@ -315,6 +315,7 @@ export class Compactor {
       bytesPerSecond: options.compactionBytesPerSecond,
       hurry: this.tables.hurry,
       blobValueBytes: options.blobValueBytes,
+      hasPrefixFilter: options.writesPrefixFilters?.(),
       wastedBlobs: new Set(copied.values().filter(mayCopy)),
       retention: options.retention(),
     };

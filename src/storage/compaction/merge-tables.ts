@@ -59,6 +59,7 @@ export interface MergeJob {
   readonly hurry?: Hurry;
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
+  readonly hasPrefixFilter?: boolean | undefined;
   /** Values in these are rewritten, so that nothing refers to them any more. */
   readonly wastedBlobs: ReadonlySet<number>;
 }
@@ -252,6 +253,7 @@ class MergeOutputs {
       origin: "compaction",
       createdMs: this.environment.clock.wallMs(),
       blobValueBytes: this.job.blobValueBytes,
+      hasPrefixFilter: this.job.hasPrefixFilter,
       dueOf: this.dueOf,
     });
     return this.writer;

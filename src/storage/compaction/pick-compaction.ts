@@ -17,7 +17,7 @@
 import { sumsOf, totalOf } from "../levels/level-sums.ts";
 import { LAST_LEVEL, LEVEL_COUNT, type Levels } from "../levels/levels.ts";
 import { largestCompactionBytes } from "../space-guard.ts";
-import { TABLE_FORMAT_VERSION } from "../table/footer.ts";
+import { SUMMARY_VERSION } from "../table/footer.ts";
 import { dataBytesOf, type TableMetadata } from "../table/table-metadata.ts";
 import { cheapestRun, type Compaction, mergeInto, nextUsedLevel } from "./compaction.ts";
 import { type CompactionOptions, LevelSizes } from "./level-sizes.ts";
@@ -82,7 +82,7 @@ export function pushDown(
   const source = cheapestRun(tables[level]!, tables[level + 1]!, bytesMax, worth);
   const merge = mergeInto(levels, level, source, level + 1);
   const mayMove = ({ deletionCount, version }: TableMetadata): boolean =>
-    version >= TABLE_FORMAT_VERSION && (deletionCount === 0 || !merge.isBottommost);
+    version >= SUMMARY_VERSION && (deletionCount === 0 || !merge.isBottommost);
   const isAlike = sizes.isUncompressed(level) === sizes.isUncompressed(level + 1);
   return {
     ...merge,

@@ -2,7 +2,7 @@
  * Compactions that no level needs, and that run when nothing else is due.
  *
  *   deletions    On a full disk, they are pushed down until they meet their values.
- *   tidying      Tables of an earlier format are rewritten. Neighbours that are far smaller than the tables of
+ *   tidying      Tables of version 1 are rewritten. Neighbours that are far smaller than the tables of
  *                their level are joined, as each table takes a descriptor and a map.
  *
  * Tidying runs at no more than `scrub-bytes-per-second`. Levels that were too large at the start also wait until
@@ -10,7 +10,7 @@
  */
 import { sumsOf } from "../levels/level-sums.ts";
 import { LAST_LEVEL, type Levels } from "../levels/levels.ts";
-import { TABLE_FORMAT_VERSION } from "../table/footer.ts";
+import { SUMMARY_VERSION } from "../table/footer.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import { type Compaction, rewriteInPlace, runFrom } from "./compaction.ts";
 import { type CompactionOptions, LevelSizes } from "./level-sizes.ts";
@@ -39,7 +39,7 @@ export function pickTidying(levels: Levels, options: CompactionOptions): Compact
 
 /** From the last level up, because ordinary compaction is most likely to reach the upper levels first. */
 function pickOutdated(levels: Levels, options: CompactionOptions): Compaction | undefined {
-  const isOutdated = ({ version }: TableMetadata): boolean => version < TABLE_FORMAT_VERSION;
+  const isOutdated = ({ version }: TableMetadata): boolean => version < SUMMARY_VERSION;
   const level = levels.tables.findLastIndex((tables) => tables.some(isOutdated));
   if (level < 0) return undefined;
   const sizes = new LevelSizes(levels, options);

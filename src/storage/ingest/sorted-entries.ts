@@ -52,6 +52,7 @@ export interface IngestJob {
   readonly blockBytes: number;
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
+  readonly hasPrefixFilter?: boolean | undefined;
 }
 
 export class SortedEntries {
@@ -122,6 +123,7 @@ export async function writeSortedEntries(
   const writer = new TableWriter(disk, job.tableId, {
     blockBytes,
     blobValueBytes,
+    hasPrefixFilter: job.hasPrefixFilter,
     compression: isCompressible(job, compression) ? compression : undefined,
     dueOf,
     origin: "flush",

@@ -15,6 +15,7 @@
 import { assert } from "../../base/assert.ts";
 import { compareRanges } from "../../base/bytes.ts";
 import { EntryIterator } from "./entry-iterator.ts";
+import type { PrefixRuns } from "./prefix-runs.ts";
 
 export class MergingIterator extends EntryIterator {
   private readonly runs: readonly EntryIterator[];
@@ -22,9 +23,12 @@ export class MergingIterator extends EntryIterator {
   private readonly heap: Int32Array;
   private heapLength = 0;
   private isForward = true;
+  readonly #filtered: PrefixRuns | undefined;
 
-  constructor(runs: readonly EntryIterator[]) {
+  /** @param filtered names the runs that a seek reads; the iterator then never changes its direction */
+  constructor(runs: readonly EntryIterator[], filtered?: PrefixRuns) {
     super();
+    this.#filtered = filtered;
     this.runs = runs;
     this.heap = new Int32Array(runs.length);
   }
@@ -48,16 +52,25 @@ export class MergingIterator extends EntryIterator {
 
   seek(key: Uint8Array): void {
     this.isValid = false;
-    for (const run of this.runs) run.seek(key);
+    this.#seekRuns(key, true);
     this.rebuild(true);
     this.settle();
   }
 
   seekBefore(key: Uint8Array): void {
     this.isValid = false;
-    for (const run of this.runs) run.seekBefore(key);
+    this.#seekRuns(key, false);
     this.rebuild(false);
     this.settle();
+  }
+
+  #seekRuns(key: Uint8Array, isForward: boolean): void {
+    for (let index = 0; index < this.runs.length; index++) {
+      const run = this.runs[index]!;
+      if (this.#filtered?.isRead(index, key) === false) run.isValid = false;
+      else if (isForward) run.seek(key);
+      else run.seekBefore(key);
+    }
   }
 
   next(): void {
@@ -81,6 +94,7 @@ export class MergingIterator extends EntryIterator {
    * first entry >= it, or to the last one < it.
    */
   private turn(isForward: boolean): void {
+    assert(this.#filtered === undefined, "a merge of filtered runs keeps its direction");
     const key = this.keyBytes.slice(this.keyStart, this.keyEnd);
     const top = this.runs[this.heap[0]!];
     for (const run of this.runs.filter((other) => other !== top))

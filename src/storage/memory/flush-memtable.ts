@@ -29,6 +29,7 @@ export interface FlushJob {
   readonly blockBytes: number;
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
+  readonly hasPrefixFilter?: boolean | undefined;
   readonly isUncompressed?: boolean;
 }
 
@@ -47,6 +48,7 @@ export function flushInWorker(
     tableId: ids.reserveFileIds(1),
     blockBytes: options.blockBytes,
     blobValueBytes: options.blobValueBytes,
+    hasPrefixFilter: options.writesPrefixFilters?.(),
     isUncompressed,
   };
   return workers.run<FlushJob, TableMetadata | undefined>("flush", job, isUrgent);
@@ -66,6 +68,7 @@ export async function flushMemtable(
   const writer = new TableWriter(environment.disk, job.tableId, {
     blockBytes: job.blockBytes,
     blobValueBytes: job.blobValueBytes,
+    hasPrefixFilter: job.hasPrefixFilter,
     dueOf,
     compression: job.isUncompressed === true ? undefined : compression,
     origin: "flush",

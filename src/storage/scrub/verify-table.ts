@@ -56,7 +56,7 @@ async function verifySections(tableFile: TableFile, limiter: RateLimiter): Promi
 
 /** Offset and length of all sections in file order. Throws `CorruptionError` where the index is damaged. */
 function sectionsOf(tableFile: TableFile): (readonly [offset: number, length: number])[] {
-  const { footer } = tableFile;
+  const { footer, prefixFilterRange: prefixes } = tableFile;
   const index = tableFile.readIndex();
   const blocks = Array.from({ length: index.blockCount }, (_, at) => {
     const offset = index.blockOffset(at);
@@ -64,7 +64,8 @@ function sectionsOf(tableFile: TableFile): (readonly [offset: number, length: nu
   });
   const others = [
     [footer.indexOffset, footer.indexBytes],
-    [bloomOffset(footer), footer.bloomBytes],
+    [bloomOffset(footer), footer.bloomBytes - prefixes.length],
+    [prefixes.offset, prefixes.length],
     [propertiesOffset(footer), footer.propertiesBytes],
     [summariesOffset(footer), summariesBytes(footer)],
     [directoryOffset(footer), footer.directoryBytes],

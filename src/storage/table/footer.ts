@@ -9,9 +9,10 @@
  *   24 file bytes u64          8     56 whole-file checksum u32 4
  *                                    60 footer checksum u32     4
  *
- * Sections follow each other without a gap: data blocks from 0, then index, Bloom filter and properties, in version 2
- * block summaries and run directory, then the footer. The byte counts include the trailers; the summaries have the
- * bytes that the others leave. The whole-file checksum is the CRC-32 of all section checksums (four bytes each, in file
+ * Sections follow each other without a gap: data blocks from 0, then index, Bloom filter and properties, from version 2
+ * block summaries and run directory, then the footer. From version 3 the bloom bytes include a second section, the
+ * prefix filter, whose length is in the properties. The byte counts include the trailers; the summaries have the bytes
+ * that the others leave. The whole-file checksum is the CRC-32 of all section checksums (four bytes each, in file
  * order) followed by the footer's bytes [0, 56); the footer checksum is the CRC-32 of its bytes [0, 60).
  */
 import { equalBytes, utf8 } from "../../base/bytes.ts";
@@ -27,9 +28,11 @@ const CHECKSUM_AT = 56;
 const FOOTER_CHECKSUM_AT = 60;
 const MAGIC = utf8("hutchSST");
 /** The newest version of the table format; readers accept every version up to it. */
-export const TABLE_FORMAT_VERSION = 2;
+export const TABLE_FORMAT_VERSION = 3;
 /** The first version with block summaries and a run directory. */
 export const SUMMARY_VERSION = 2;
+/** The first version with a prefix filter. */
+export const PREFIX_FILTER_VERSION = 3;
 /** Flag: there are entries of kind 2, whose values lie in blobs. */
 const USES_BLOBS = 1;
 

@@ -28,7 +28,7 @@ export function placement(salt: number, offset: number): number {
 }
 
 /** The finalizer of murmur3: a bijection in which each input bit changes about half of the output bits. */
-function mix32(word: number): number {
+export function mix32(word: number): number {
   let mixed = word;
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);

@@ -13,13 +13,7 @@ import { BlockIndex } from "./block-index.ts";
 import { BlockSummaryReader, type Selection } from "./block-summary.ts";
 import { summariesOffset } from "./footer.ts";
 import { type Pieces, RUN_BLOCKS, type RunDirectory } from "./run-directory.ts";
-import { damagedSection, readBytes, type TableFile } from "./table-file.ts";
-
-/** A range of the table's file. */
-export interface FileRange {
-  readonly offset: number;
-  readonly length: number;
-}
+import { type FileRange, damagedSection, readBytes, type TableFile } from "./table-file.ts";
 
 export class SparseIndex {
   readonly blockCount: number;

@@ -15,11 +15,13 @@ import {
   directoryOffset,
   type Footer,
   FOOTER_BYTES,
+  PREFIX_FILTER_VERSION,
   propertiesOffset,
   summariesBytes,
   SUMMARY_VERSION,
 } from "./footer.ts";
 import { type Compression, decompressContent, UNCOMPRESSED, ZSTD } from "./compression.ts";
+import { PrefixFilter } from "./prefix-filter.ts";
 import {
   encodeRunDirectory,
   indexPiecesOf,
@@ -34,6 +36,12 @@ import { decodeProperties, type TableProperties } from "./table-properties.ts";
 /** A system call for each block would take a fifth of a compaction's time. */
 const AHEAD_BYTES = 256 * 1024;
 
+/** A range of the table's file. */
+export interface FileRange {
+  readonly offset: number;
+  readonly length: number;
+}
+
 export class TableFile {
   readonly file: DiskFile;
   readonly footer: Footer;
@@ -42,6 +50,7 @@ export class TableFile {
   /** The bytes from `aheadOffset` on that `readSectionAhead` has read last, and not verified. */
   private ahead: Uint8Array = EMPTY_BYTES;
   private aheadOffset = 0;
+  #prefixFilterRange: FileRange | undefined = undefined;
 
   private constructor(file: DiskFile, footer: Footer, footerBytes: Uint8Array) {
     this.file = file;
@@ -169,7 +178,30 @@ export class TableFile {
   }
 
   readBloomFilter(): Uint8Array {
-    return this.readContent(bloomOffset(this.footer), this.footer.bloomBytes);
+    const offset = bloomOffset(this.footer);
+    return this.readContent(offset, this.prefixFilterRange.offset - offset);
+  }
+
+  /** Its section follows that of the Bloom filter, and is empty before version 3. Throws `CorruptionError`. */
+  get prefixFilterRange(): FileRange {
+    if (this.#prefixFilterRange !== undefined) return this.#prefixFilterRange;
+    const { footer } = this;
+    const end = propertiesOffset(footer);
+    const hasFilter = footer.version >= PREFIX_FILTER_VERSION;
+    const length = hasFilter ? (this.readProperties().prefixFilterBytes ?? 0) : 0;
+    if (length > footer.bloomBytes - TRAILER_BYTES)
+      throw damagedSection(
+        this.path,
+        end,
+        new DecodeError("Cannot read filters: no room for both"),
+      );
+    return (this.#prefixFilterRange = { offset: end - length, length });
+  }
+
+  readPrefixFilter(): PrefixFilter {
+    const { offset, length } = this.prefixFilterRange;
+    const content = this.readContent(offset, length);
+    return this.decoding(offset, () => PrefixFilter.decode(content));
   }
 
   readProperties(): TableProperties {

@@ -8,6 +8,10 @@
  * In a table that refers to blobs the version is 2, and this follows:
  *
  *   blob count varint | (blob id varint | bytes varint) for each
+ *
+ * In a table with a prefix filter the version is 3. It has that list, which may be empty, and then:
+ *
+ *   bytes of the prefix filter varint
  */
 import { ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
 import { ByteWriter } from "../../base/encoding/byte-writer.ts";
@@ -17,6 +21,7 @@ import type { TableMetadata } from "./table-metadata.ts";
 
 const PROPERTIES_VERSION = 1;
 const VERSION_WITH_BLOBS = 2;
+const VERSION_WITH_PREFIX_FILTER = 3;
 
 /** Frozen: the index is the byte on disk. */
 export const TABLE_ORIGINS = ["flush", "compaction", "salvage"] as const;
@@ -29,9 +34,11 @@ export interface TableProperties extends Omit<TableMetadata, "version" | "fileBy
   readonly contentBytes: number;
   /** Unix time, for operators and for scheduling the first scrub. */
   readonly createdMs: number;
+  /** Trailer included; absent if the table has no such section. */
+  readonly prefixFilterBytes?: number | undefined;
 }
 
-const FIELDS = struct<Omit<TableProperties, "blobs">>({
+const FIELDS = struct<Omit<TableProperties, "blobs" | "prefixFilterBytes">>({
   origin: choice(TABLE_ORIGINS, "origin of a table"),
   id: u64,
   entryCount: u64,
@@ -47,10 +54,13 @@ const BLOBS = list(struct<BlobUse>({ id: varint, bytes: varint }), Infinity);
 
 export function encodeProperties(properties: TableProperties): Uint8Array {
   const writer = new ByteWriter(128);
-  const { blobs } = properties;
-  writer.u8(blobs.length === 0 ? PROPERTIES_VERSION : VERSION_WITH_BLOBS);
+  const { blobs, prefixFilterBytes } = properties;
+  const earlier = blobs.length === 0 ? PROPERTIES_VERSION : VERSION_WITH_BLOBS;
+  const version = prefixFilterBytes === undefined ? earlier : VERSION_WITH_PREFIX_FILTER;
+  writer.u8(version);
   FIELDS.write(writer, properties);
-  if (blobs.length > 0) BLOBS.write(writer, blobs);
+  if (version >= VERSION_WITH_BLOBS) BLOBS.write(writer, blobs);
+  if (prefixFilterBytes !== undefined) writer.varint(prefixFilterBytes);
   return writer.finish();
 }
 
@@ -58,10 +68,11 @@ export function encodeProperties(properties: TableProperties): Uint8Array {
 export function decodeProperties(content: Uint8Array): TableProperties {
   const reader = new ByteReader(content);
   const version = reader.u8();
-  if (version !== PROPERTIES_VERSION && version !== VERSION_WITH_BLOBS)
+  if (version < PROPERTIES_VERSION || version > VERSION_WITH_PREFIX_FILTER)
     throw new DecodeError(`Cannot read table properties: version ${version}`);
   const fields = FIELDS.read(reader);
-  const blobs = version === VERSION_WITH_BLOBS ? BLOBS.read(reader) : [];
+  const blobs = version >= VERSION_WITH_BLOBS ? BLOBS.read(reader) : [];
+  const filter = version === VERSION_WITH_PREFIX_FILTER && { prefixFilterBytes: reader.varint() };
   reader.expectEnd();
-  return { ...fields, blobs };
+  return { ...fields, blobs, ...filter };
 }

@@ -38,9 +38,10 @@ import {
 import type { BlockCache } from "./block-cache.ts";
 import { isLargeBlock, stubOf } from "./block-stub.ts";
 import { type Compression, UNCOMPRESSED } from "./compression.ts";
+import type { PrefixFilter } from "./prefix-filter.ts";
 import { isSectionIntact, TRAILER_BYTES } from "./section.ts";
-import { type FileRange, runOf, SparseIndex } from "./sparse-index.ts";
-import { damagedSection, TableFile, unpackBlock } from "./table-file.ts";
+import { runOf, SparseIndex } from "./sparse-index.ts";
+import { damagedSection, type FileRange, TableFile, unpackBlock } from "./table-file.ts";
 import type { TableMetadata } from "./table-metadata.ts";
 import type { CacheProbe } from "../cold/cache-probe.ts";
 
@@ -96,6 +97,10 @@ export class Table {
   unmappedBytesRead = 0;
   /** Set between `denyMap` and `allowMap`. */
   isMapDenied = false;
+  /** Empty if the table has no prefix filter. */
+  readonly prefixFilterRange: FileRange;
+  /** Set by `loadPrefixFilter`. */
+  prefixFilter: PrefixFilter | undefined = undefined;
   private readonly disk: Disk;
   private readonly tableFile: TableFile;
   private readonly salt: number;
@@ -128,6 +133,7 @@ export class Table {
     const stored = attempt(CorruptionError, () => tableFile.readDirectory());
     this.index = new SparseIndex(tableFile, stored ?? tableFile.deriveDirectory(), options.cache);
     this.createdMs = tableFile.readProperties().createdMs;
+    this.prefixFilterRange = tableFile.prefixFilterRange;
     this.isScanned = options.mode === "scan";
     const bloom = this.isScanned
       ? EMPTY_BYTES
@@ -194,6 +200,16 @@ export class Table {
   private dropMap(): void {
     this.map = EMPTY_BYTES;
     this.index.dropMap();
+  }
+
+  get file(): DiskFile {
+    return this.tableFile.file;
+  }
+
+  /** Throws `CorruptionError` or `DiskError`. */
+  loadPrefixFilter(): void {
+    assert(this.isOpen, "the table is open");
+    this.prefixFilter = this.tableFile.readPrefixFilter();
   }
 
   /** False only if the table has no entry of the key with these hash words. Reads nothing. */
@@ -321,6 +337,7 @@ export class Table {
   close(): void {
     if (!this.isOpen) return;
     this.isOpen = false;
+    this.prefixFilter = undefined;
     this.dropMap();
     this.tableFile.close();
   }

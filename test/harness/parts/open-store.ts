@@ -50,6 +50,7 @@ export const DEFAULT_STORE_OPTIONS: StoreOptions = {
 
 /** Small sizes, so that every rare path happens within a few hundred operations. */
 export const SMALL_OPTIONS: StoreOptions = {
+  writesPrefixFilters: () => true,
   ...DEFAULT_STORE_OPTIONS,
   memtableBytes: 4096,
   walSegmentBytes: 16_384,

@@ -144,7 +144,9 @@ test("a scrub on request reads every table and tells how far it is", async () =>
 });
 
 test("the rate is kept", async () => {
-  const { clock, opened } = await filled({ ...OPTIONS, scrubBytesPerSecond: 1000 });
+  // Each table has a burst of its own, so the bound depends on the sections of these tiny ones.
+  const options = { ...OPTIONS, scrubBytesPerSecond: 1000, writesPrefixFilters: () => false };
+  const { clock, opened } = await filled(options);
   const bytes = opened.store.scrubProgress.bytes;
   const startMs = clock.wallMs();
   let isDone = false;

@@ -11,11 +11,12 @@ import { Manifest, loadManifest } from "../../../src/storage/levels/manifest.ts"
 import type { LogOwner } from "../../../src/storage/log/log-format.ts";
 import { readWholeFile } from "../../../src/storage/log/log-scan.ts";
 import { UNCOMPRESSED } from "../../../src/storage/table/compression.ts";
-import { FOOTER_BYTES, encodeFooter, propertiesOffset } from "../../../src/storage/table/footer.ts";
+import { FOOTER_BYTES, encodeFooter } from "../../../src/storage/table/footer.ts";
 import { indexPiecesOf } from "../../../src/storage/table/run-directory.ts";
-import { TRAILER_BYTES, endSection } from "../../../src/storage/table/section.ts";
+import { endSection } from "../../../src/storage/table/section.ts";
 import { TableFile } from "../../../src/storage/table/table-file.ts";
 import type { TableMetadata } from "../../../src/storage/table/table-metadata.ts";
+import { encodeProperties } from "../../../src/storage/table/table-properties.ts";
 
 /** Replaces the file of a table. */
 export function asFirstVersion(disk: Disk, table: TableMetadata): TableMetadata {
@@ -33,14 +34,21 @@ export function asFirstVersion(disk: Disk, table: TableMetadata): TableMetadata 
     return output.length - start;
   };
   const indexBytes = addSection(...indexPiecesOf(index, false));
-  addSection(file.readBloomFilter());
-  addSection(
-    source.subarray(propertiesOffset(footer)).subarray(0, footer.propertiesBytes - TRAILER_BYTES),
-  );
+  const bloomBytes = addSection(file.readBloomFilter());
+  const properties = { ...file.readProperties(), prefixFilterBytes: undefined };
+  const propertiesBytes = addSection(encodeProperties(properties));
   file.close();
   const fileBytes = output.length + FOOTER_BYTES;
   const { bytes, checksum } = encodeFooter(
-    { ...footer, version: 1, indexBytes, directoryBytes: 0, fileBytes },
+    {
+      ...footer,
+      version: 1,
+      indexBytes,
+      bloomBytes,
+      propertiesBytes,
+      directoryBytes: 0,
+      fileBytes,
+    },
     checksums.view(),
   );
   output.raw(bytes);

@@ -288,6 +288,7 @@ export const arbitraryReply: fc.Arbitrary<PeerReply> = fc.oneof(
       hasMore: fc.boolean(),
       isIncomplete: fc.boolean(),
       skippedCount: whole,
+      soughtCount: whole,
     },
     { requiredKeys: ["kind", "entries", "hasMore", "isIncomplete"] },
   ),

@@ -28,6 +28,11 @@ const GAUGES: readonly Fact[] = [
     "Workers that may yield their core to requests; 0 without the permission",
     "yieldingWorkers",
   ],
+  [
+    "prefix_filter_bytes",
+    "Memory of the prefix filters that listings have loaded",
+    "prefixFilterBytes",
+  ],
   ["pinned_views", "Old versions of the table set that readers hold", "pinnedViews"],
   ["quarantined_tables", "Tables set aside because of damage since the start", "quarantinedTables"],
   ["lost_ranges", "Ranges of keys that were damaged and are not healed yet", "lostRanges"],

@@ -29,6 +29,8 @@ export interface KeyScan extends Disposable {
   readonly gap: HutchError | undefined;
   /** The dead keys that the scan has passed over by itself. */
   readonly skippedCount: number;
+  /** The partitions in which it has sought its first key. */
+  readonly soughtCount: number;
   next(): void;
   /** Moves past every key that starts with `group`. The current key must start with it. */
   skip(group: Uint8Array): void;

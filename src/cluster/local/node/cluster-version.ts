@@ -35,6 +35,11 @@ export function releaseOf(version: number): string {
   return release;
 }
 
+/** For the store, which opens before the node has its parts. */
+export function isNewestIn({ peerVersionMin }: NodeDirectory["identity"]): boolean {
+  return peerVersionMin >= VERSIONS.max;
+}
+
 interface NodeParts {
   readonly ports: { readonly directory: NodeDirectory };
   readonly parameters: NodeParameters;
@@ -68,7 +73,7 @@ export class ClusterVersion {
 
   /** Whether this node may send the messages of its release, and store its formats. */
   get isNewest(): boolean {
-    return this.#node.ports.directory.identity.peerVersionMin >= VERSIONS.max;
+    return isNewestIn(this.#node.ports.directory.identity);
   }
 
   /** The same for the records of a bucket, which also reach its linked clusters. */

@@ -2,9 +2,10 @@
  * Scans all keys of one bucket in the local store in byte order, across its Q partitions: a k-way merge over one
  * iterator per non-empty partition, all from one snapshot, with a binary heap.
  *
- * Opening costs about one seek per partition, and yields to the event loop. Each partition holds its next record, up to
- * `HELD_BYTES_MAX` in total. Beyond that it holds only the key, and the record is read again when it is needed. Deleted
- * and expired keys are included, and the caller filters them.
+ * Opening costs one seek in each partition that may have the range's prefix (`storage/prefix-filters.ts`), and yields
+ * to the event loop. Each partition holds its next record, up to `HELD_BYTES_MAX` in total. Beyond that it holds only
+ * the key, and the record is read again when it is needed. Deleted and expired keys are included, and the caller
+ * filters them.
  */
 import { assert } from "../../../base/assert.ts";
 import {
@@ -22,7 +23,7 @@ import {
   internalPrefixBytes,
   partitionIn,
 } from "../../../ring/partition.ts";
-import type { ScanIterator, Store, Snapshot } from "../../../storage/store.ts";
+import type { PrefixRuns, ScanIterator, Store, Snapshot } from "../../../storage/store.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { type KeyRange, type KeyScan } from "../../local/keyspace/key-scan.ts";
 import type { PartitionSet } from "../../local/keyspace/partition-set.ts";
@@ -38,6 +39,17 @@ export const SMALL_BYTES = 1024;
 const SEEK_BYTES = 4096;
 /** The maximum number of seeks that wait for the disk concurrently while a scan opens. */
 const PAUSED_SEEKS_MAX = 64;
+
+/** The longest prefix that all keys of the range have. */
+function commonPrefixOf({ lower, upper }: KeyRange): Uint8Array {
+  if (upper === undefined) return EMPTY_BYTES;
+  let length = 0;
+  while (length < lower.length && lower[length] === upper[length]) length++;
+  // The keys with the prefix "a/" end before "a0".
+  const isSuccessor =
+    length < lower.length && upper.length === length + 1 && upper[length] === lower[length]! + 1;
+  return lower.subarray(0, isSuccessor ? length + 1 : length);
+}
 
 /** A partition, at its next key. */
 class Run {
@@ -82,7 +94,10 @@ export class BucketScan implements KeyScan {
   /** Its reader yields through it too. */
   readonly slice: Slice;
   skippedCount = 0;
+  soughtCount = 0;
   private readonly snapshot: Snapshot;
+  /** Set when the scan opens. */
+  #filtered: PrefixRuns | undefined = undefined;
   private readonly bucketPrefix: Uint8Array;
   /** Where the key starts inside an internal key. */
   private readonly keyAt: number;
@@ -298,7 +313,7 @@ export class BucketScan implements KeyScan {
   }
 
   private freeIterator(): ScanIterator {
-    const iterator = this.spare ?? this.snapshot.scan();
+    const iterator = this.spare ?? this.snapshot.scanWithin(this.#filtered!); // only an open scan seeks
     this.spare = undefined;
     return iterator;
   }
@@ -319,6 +334,8 @@ export class BucketScan implements KeyScan {
     const { partitionCount, isReverse, slice } = this;
     const step = isReverse ? -1 : 1;
     const paused = new Map<number, ScanIterator>();
+    const prefix = concatBytes(this.bucketPrefix, commonPrefixOf(this.range));
+    const filtered = (this.#filtered = this.snapshot.runsWith(prefix, partitionCount));
     const first = this.partitions?.lowerBound ?? 0;
     const end = Math.min(partitionCount, this.partitions?.upperBound ?? Infinity);
     for (
@@ -326,10 +343,12 @@ export class BucketScan implements KeyScan {
       partition >= first && partition < end;
       partition += step
     ) {
-      if (!this.isWanted(partition)) continue;
+      if (!filtered.mayHave(partition) || !this.isWanted(partition)) continue;
+      this.soughtCount++;
       const start = isReverse ? this.upperOf(partition) : this.lowerOf(partition);
       const iterator = this.seek(this.freeIterator(), partition, start);
       if (iterator.isPaused) paused.set(partition, iterator);
+      else if (!filtered.areAllRead(partition)) this.addRun(partition, iterator);
       else {
         const { reachedKey } = iterator;
         if (reachedKey === undefined) break;

@@ -174,6 +174,11 @@ export class ClusterScan implements KeyScan {
     return this.sources.reduce((sum, source) => sum + source.skippedCount, 0) / this.quorum;
   }
 
+  /** So does each partition. */
+  get soughtCount(): number {
+    return this.sources.reduce((sum, source) => sum + source.soughtCount, 0) / this.quorum;
+  }
+
   whenDurable(): undefined {}
 
   settle(): Promise<void> | undefined {

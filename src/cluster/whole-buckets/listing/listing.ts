@@ -118,9 +118,7 @@ export class Listing {
       if (durable !== undefined) await durable;
       // The scan has judged expiry by the clock at its start, which may have been contradicted since.
       node.time.trusted.expectNotOutvoted();
-      return page.finish(
-        isWithinGroup(bucket.prefix, range.lower, range.upper) ? 1 : node.identity.q,
-      );
+      return page.finish();
     } catch (thrown) {
       node.store.reportDamage(thrown);
       throw thrown;

@@ -64,10 +64,10 @@ export class PageBuilder {
     return value.length;
   }
 
-  finish(partitionCount: number): ListPage {
+  finish(): ListPage {
     const isPartial = this.#scan.gap !== undefined;
     this.#request.onScanned?.(
-      partitionCount * (1 + this.#prefixes.length / PREFIXES_PER_SEEK),
+      this.#scan.soughtCount * (1 + this.#prefixes.length / PREFIXES_PER_SEEK),
       this.#scannedCount,
       this.#scan.skippedCount,
       this.valueBytes,

@@ -31,7 +31,7 @@ import { LiveScan, SCANNED_KEYS_MAX } from "./live-scan.ts";
 import { ScanMemory } from "./scan-memory.ts";
 
 type NodeParts = NodeWith<
-  "identity" | "clock" | "store" | "work" | "view" | "buckets" | "data" | "ports"
+  "identity" | "clock" | "store" | "work" | "view" | "buckets" | "data" | "ports" | "clusterVersion"
 >;
 
 /** The limits of a page, whatever the request says. A single entry may exceed the byte limit. */
@@ -75,11 +75,14 @@ export class ScanAnswers {
     if (waiting !== undefined) await waiting;
     const { reader } = message;
     let scan: LocalScan | undefined;
+    let soughtCount: number | undefined;
     try {
       if (reader !== "")
         scan = this.kept.take(reader, message.isReverse ? message.upper : message.lower);
       scan ??= this.#open(message, partitions);
       await page.fill(scan);
+      if (scan instanceof BucketScan && this.#node.clusterVersion.isNewest)
+        soughtCount = scan.soughtCount;
       if (
         reader !== "" &&
         page.isLikelyContinued &&
@@ -95,7 +98,7 @@ export class ScanAnswers {
       this.memory.release(bytes);
     }
     if (page.durable !== undefined) await work.inTime(page.durable, SCAN_TIMEOUT_MS);
-    return page.reply;
+    return soughtCount === undefined ? page.reply : { ...page.reply, soughtCount };
   }
 
   #open(message: ScanMessage, partitions: PartitionSet): LocalScan {

@@ -79,6 +79,8 @@ export class ScanSource {
   digested: Uint8Array = EMPTY_BYTES;
   /** The dead keys that the node has left out. */
   skippedCount = 0;
+  /** The partitions in which the node has sought its first page. */
+  soughtCount = 0;
   /** How long the reader has waited for the last page; Infinity during a wait. */
   waitedMs = Infinity;
   private readonly plan: ScanPlan;
@@ -155,6 +157,7 @@ export class ScanSource {
     this.at = 0;
     this.seekCount = 0;
     this.skippedCount += reply.skippedCount ?? 0;
+    this.soughtCount ||= reply.soughtCount ?? this.partitions.size;
     this.keysTaken += reply.entries.length;
     // If the reader has seeked while the page was in flight, the page starts before the bound.
     this.dropBefore(this.plan.isReverse ? this.range.upper : this.range.lower);
