@@ -156,10 +156,7 @@ test("a lost range that touches the facts is taken for the worst", async () => {
   const lost = { start: systemKey("a"), end: systemKey("z") };
   const damaged: Store = Object.create(store, {
     snapshot: {
-      value: () =>
-        Object.create(store.snapshot(), { lostRanges: { value: [lost] } }) as ReturnType<
-          Store["snapshot"]
-        >,
+      value: () => Object.defineProperty(store.snapshot(), "lostRanges", { value: [lost] }),
     },
   }) as Store;
   const facts = world.load(damaged);
