@@ -29,12 +29,13 @@ const COLLECTION_MS = 2000;
 
 /** The node must be up. */
 export function contentsOf(cluster: SimCluster, index: number): NodeContents {
-  const { clients, view, antiEntropy, local } = cluster.clusterOf(index);
+  const { view, antiEntropy, local } = cluster.clusterOf(index);
   const records = new Map<string, HeldRecord>();
   const fresh = new Map<string, MerkleTree>();
   for (const [key, value] of recordsAt(cluster, index)) {
     const partition = partitionIn(key);
-    const { n } = clients.buckets.properties(bucketNameOf(key));
+    // A node that joins serves no bucket after a restart, until a peer has answered.
+    const n = view.wantedN(local.buckets.get(bucketNameOf(key)));
     const place = placeOf(key);
     records.set(place, { place, partition, n, bytes: value.toHex() });
     const tree = `${partition}/${n}`;
