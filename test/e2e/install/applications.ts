@@ -103,7 +103,7 @@ export async function clientWorksIn(
     writeFileSync(application, APPLICATION.replace("URL_OF_NODE", JSON.stringify(node.url)));
     const bundle = join(machine.home, "bundle", "application.js");
     await Bun.build({ entrypoints: [application], target: "browser", outdir: join(bundle, "..") });
-    expect(await Bun.file(bundle).text()).not.toMatch(/\bimport\b.*["']|\brequire\(/);
+    expect(new Bun.Transpiler().scanImports(await Bun.file(bundle).text())).toEqual([]);
     for (const command of [
       ...runtimes.map((runtime) => [...runtime, application]),
       ["node", bundle],
