@@ -80,6 +80,10 @@ function raw(
   return promise;
 }
 
+/** Waits for the last response, however slow the ones before it are. */
+const pipelined = (requests: string, last = "HTTP/1.1 200"): Promise<Reply> =>
+  raw(requests, SILENCE_MS_MAX, 0, last);
+
 const HOST = "Host: localhost\r\n";
 const statusOf = ({ text }: Reply): number => Number(/^HTTP\/1\.1 (\d{3})/.exec(text)?.[1] ?? 0);
 const answersIn = ({ text }: Reply): number[] =>
@@ -298,9 +302,8 @@ describe("malformed requests", () => {
       `PUT /v1/kv/demo/p HTTP/1.1\r\n${HOST}Content-Length: 1\r\n\r\n${value}`;
     const get = `GET /v1/kv/demo/p HTTP/1.1\r\n${HOST}\r\n`;
     const missing = `GET /v1/kv/demo/none HTTP/1.1\r\n${HOST}\r\n`;
-    expect(answersIn(await raw(put("1") + get + missing + put("2") + get))).toEqual([
-      204, 200, 404, 204, 200,
-    ]);
+    const reply = await pipelined(put("1") + get + missing + put("2") + get, "\r\n\r\n2");
+    expect(answersIn(reply)).toEqual([204, 200, 404, 204, 200]);
   });
 
   test("an absolute-form target is judged by the Host rule", async () => {
@@ -322,7 +325,7 @@ describe("malformed requests", () => {
     const put = `PUT /v1/kv/demo/a HTTP/1.1\r\n${HOST}If-Match: "x"\r\n`;
     const chunked = `${put}Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n`;
     const requests = `${put}Content-Length: 1\r\n\r\nx${chunked}GET /healthz HTTP/1.1\r\n${HOST}\r\n`;
-    expect(answersIn(await raw(requests))).toEqual([412, 412, 200]);
+    expect(answersIn(await pipelined(requests))).toEqual([412, 412, 200]);
   });
 
   test("what is left of a body over the limit is no request either, however long it is", async () => {
@@ -345,10 +348,10 @@ describe("malformed requests", () => {
     const bad = `PUT /v1/kv/demo/%zz HTTP/1.1\r\n${HOST}`;
     const health = `GET /healthz HTTP/1.1\r\n${HOST}\r\n`;
     const known = `${bad}Content-Length: ${SMUGGLED.length}\r\n\r\n${SMUGGLED}`;
-    expect(answersIn(await raw(known + health))).toEqual([400, 200]);
+    expect(answersIn(await pipelined(known + health))).toEqual([400, 200]);
     const size = SMUGGLED.length.toString(16);
     const chunked = `${bad}Transfer-Encoding: chunked\r\n\r\n${size}\r\n${SMUGGLED}\r\n0\r\n\r\n`;
-    const reply = await raw(chunked + health);
+    const reply = await pipelined(chunked + health);
     // A sidecar has read the body before the node refuses it, so the connection can stay.
     expect([answersIn(reply), reply.closed]).toEqual(
       isSidecar ? [[400, 200], false] : [[400], true],
