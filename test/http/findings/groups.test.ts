@@ -45,17 +45,20 @@ test("a read-only bucket gets a note, and no finding", () => {
   expect(doctorLines(report, 80).at(-1)).toContain("hutch buckets set users --read-only false");
 });
 
-test("only listings of a whole group get the advice to restore into groups", () => {
+test("only costly listings of a whole group get the advice to restore into groups", () => {
   const cluster = new ScriptedCluster(1, { flags: { partitions: "256" } });
   const adviceAfter = (...prefixes) => {
     for (const prefix of prefixes)
       for (let count = 0; count < 1300; count++)
-        cluster.sim.request(0, `/v1/kv/demo?prefix=${prefix}`);
+        cluster.sim.request(0, `/v1/kv/demo?prefix=${prefix}&limit=1`);
     const { findings } = cluster.sim.json(0, "/v1/cluster/findings");
     return findings.find(({ code }) => code === "listings-want-group")?.remedy;
   };
-  cluster.nodes[0].put("u1/1", "v");
-  expect(adviceAfter("users/u1/", "u1:")).toBeUndefined();
+  // Prefix filters leave one seek for the owner of one key, and nearly 256 for the others.
+  cluster.nodes[0].put("u2/1", "v");
+  for (const prefix of ["users/u1/", "u1:", "u1/"])
+    for (let at = 0; at < 1000; at++) cluster.nodes[0].put(`${prefix}${at}`, "v");
+  expect(adviceAfter("users/u1/", "u1:", "u2/")).toBeUndefined();
   expect(adviceAfter("u1/")).toContain("restore PLACE --bucket demo --as demo:grouped");
 });
 
