@@ -41,6 +41,15 @@ function gauge(object, method: string) {
   return calls;
 }
 
+/** Keys under `ann/` are in nearly all of 256 partitions, so prefix filters spare a listing no seeks. */
+function withCostlyListings(): ScriptedCluster {
+  const cluster = ScriptedCluster.ordinary(3, { flags: { partitions: "256" } });
+  const put = (at: number) => cluster.sim.send(0, `/v1/kv/demo/ann/${at}`, { method: "PUT" });
+  for (let round = 0; round < 10; round++)
+    cluster.run(Promise.all(times(100, (at) => put(100 * round + at))));
+  return cluster;
+}
+
 export const CROWD_SCENES = {
   "a dearer lane gets no more calls, and each keeps its order"() {
     const { running, enter } = heavyCalls();
@@ -92,11 +101,11 @@ export const CROWD_SCENES = {
     ok(endsMs.at(-1) <= 12, `the quiet task ended after ${endsMs.at(-1)} ms`);
   },
   "a crowd of listings waits, shows in the metric, and gets the advice to group"() {
-    const cluster = ScriptedCluster.ordinary(3, { flags: { partitions: "256" } });
+    const cluster = withCostlyListings();
     const { sim, nodes } = cluster;
-    nodes[0].put("ann/1", "v");
     const pages = gauge(nodes[0].clients.listings, "list");
-    const crowd = () => Promise.all(times(100, () => sim.send(0, "/v1/kv/demo?prefix=ann/")));
+    const crowd = () =>
+      Promise.all(times(100, () => sim.send(0, "/v1/kv/demo?prefix=ann/&limit=1")));
     for (let round = 0; round < 13; round++)
       ok(cluster.run(crowd()).every(({ text }) => JSON.parse(text).keys.length === 1));
     ok(pages.most > 0 && pages.most <= 26, `${pages.most} pages at once`);
@@ -107,10 +116,10 @@ export const CROWD_SCENES = {
     match(sim.request(1, "/v1/cluster/findings").text, /listings-want-group.*demo:grouped/);
   },
   "a burst waits beyond the default timeout, but not beyond its own"() {
-    const cluster = ScriptedCluster.ordinary(3, { flags: { partitions: "256" } });
+    const cluster = withCostlyListings();
     cluster.intercept = () => 400;
     const statusesOf = (headers) => {
-      const init = { method: "POST", body: '["KEYS","*"]', headers };
+      const init = { method: "POST", body: '["KEYS","ann/none*"]', headers };
       const answers = cluster.run(
         Promise.all(times(150, () => cluster.sim.send(0, "/redis/demo", init))),
       );
