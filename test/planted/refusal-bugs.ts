@@ -32,7 +32,7 @@ export const REFUSAL_BUGS: readonly PlantedBug[] = [
     "doubt-forgotten",
     "A write that a silent coordinator has stored gets the refusal of the next one.",
     [ROUTE_TEST, "a refusal is no answer to a write that a silent node may have stored"],
-    ["cluster/keys/request/write-route", "this.#doubt ??= this.#silenceOf(candidate);", ""],
+    ["cluster/keys/request/write-route", "this.#doubt ??= this.#silenceOf(candidate, thrown);", ""],
   ),
   bugOfTest(
     "stored-write-overloaded",

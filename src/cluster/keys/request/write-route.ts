@@ -188,7 +188,7 @@ export abstract class WriteRoute implements Waiter<CoordinatedWrite> {
 
   #goesOn(candidate: NodeId, thrown: unknown): boolean {
     if (thrown instanceof PeerError) {
-      this.#doubt ??= this.#silenceOf(candidate);
+      this.#doubt ??= this.#silenceOf(candidate, thrown);
       return this.mayRepeat(candidate, false);
     }
     if (!(thrown instanceof HutchError)) return false;
@@ -214,12 +214,12 @@ export abstract class WriteRoute implements Waiter<CoordinatedWrite> {
     else this.fail(failure);
   }
 
-  #silenceOf(candidate: NodeId): HutchError {
+  #silenceOf(candidate: NodeId, { reason }: PeerError): HutchError {
     const { consistency, timeoutMs } = this.write.request;
     const quorum = new WriteQuorum(consistency);
     const name = this.node.view.nameOf(candidate);
     quorum.send(name, this.replicas.isOwner(candidate) ? "primary" : "fallback");
-    quorum.fail(name, "timeout");
+    quorum.fail(name, reason === "timeout" ? "timeout" : "failed");
     return writeIndeterminate(quorum, consistency.w, timeoutMs);
   }
 

@@ -204,7 +204,8 @@ test.each(["cut", "mute", "lost"])(
     cluster.intercept = every("coordinate", fault, a);
     const error = errorOf(() => d.put("k", "v", UNLESS_THERE));
     expect(error).toMatchObject({ code: "write-indeterminate" });
-    expect(error?.data["acks"]).toEqual([{ node: a.name, role: "primary", result: "timeout" }]);
+    const result = fault === "cut" ? "failed" : "timeout";
+    expect(error?.data["acks"]).toEqual([{ node: a.name, role: "primary", result }]);
     expect(b.clients.keys.counters.minted).toBe(0);
   },
 );
