@@ -40,9 +40,12 @@ function removalsOverlap(seed: number): void {
   const placeOf = (key: string) => local.buckets.placeOf(local.buckets.get("plain"), utf8(key));
   const tombstones = () => keys.filter((key) => local.store.get(placeOf(key).internalKey));
   const before = tombstones();
-  const [first, ...later] = cluster.present.filter(
-    (index) => index % RACKS === (leader + 1) % RACKS,
-  );
+  // A tombstone stays while one of its replicas is down, so the one that has most of them is removed first.
+  const sharedWith = (index: number): number =>
+    before.filter((key) => run.local(index).store.get(placeOf(key).internalKey)).length;
+  const [first, ...later] = cluster.present
+    .filter((index) => index % RACKS === (leader + 1) % RACKS)
+    .sort((a, b) => sharedWith(b) - sharedWith(a));
   let dead = { index: first!, sinceMs: local.nowMs() };
   cluster.crash(dead.index);
   for (const next of later) {
