@@ -29,6 +29,8 @@ export const RUN_ALONE: readonly string[] = [
   "test/e2e/commands/import-busy.test.ts",
   "test/e2e/security/secure-cluster.test.ts",
   "test/e2e/client/client-distant.test.ts",
+  // Four nodes compile at once. Beside other tests they pause for over a second, and rightly fail their requests.
+  "test/released/rolling-jit.test.ts",
 ];
 
 export interface Batch {

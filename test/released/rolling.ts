@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { ClusterProcess, hutch, withDirectory } from "../harness/node-process.ts";
+import { ClusterProcess, type NodeProcess, hutch, withDirectory } from "../harness/node-process.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { ROOT } from "../harness/pages.ts";
 import { until } from "../harness/until.ts";
@@ -252,6 +252,11 @@ async function upgradeFar(cluster: ClusterProcess, far: ClusterProcess, replace:
   await checkLink([cluster.url(0), far.url(0)], "both");
 }
 
+async function printWarnings(processes: readonly NodeProcess[]): Promise<void> {
+  for (const node of processes)
+    console.log(node.url, (await node.log("")).match(/.*"level":"(warn|error)".*/g)?.slice(-10));
+}
+
 export function testRollingUpgrade(release: string, { hasTls = false } = {}): void {
   testUnless(lackingHistory(release))(
     `a linked cluster of ${release} is upgraded node by node, and a node can go back`,
@@ -260,7 +265,13 @@ export function testRollingUpgrade(release: string, { hasTls = false } = {}): vo
         const released = await checkOut(release, join(directory, "released"));
         const programs = NODES.map(() => released);
         const argsOf = hasTls ? await securityIn(join(directory, "machines")) : undefined;
-        const options = { args: ARGS, argsOf, checkoutOf: (index) => programs[index] };
+        const processes: NodeProcess[] = [];
+        const options = {
+          args: ARGS,
+          argsOf,
+          checkoutOf: (index) => programs[index],
+          onSpawn: (node) => processes.push(node),
+        };
         const cluster = await ClusterProcess.start(NODES.length, directory, options);
         const [keys, features] = [new Keys(cluster), new Features(cluster)];
         let far: ClusterProcess | undefined;
@@ -299,6 +310,9 @@ export function testRollingUpgrade(release: string, { hasTls = false } = {}): vo
           await expectRisen(cluster, far.url(0));
           await upgradeFar(cluster, far, () => (farProgram = ROOT));
           await expect(runAs(2, released)).rejects.toThrow("its format 4 is newer");
+        } catch (error) {
+          await printWarnings(processes);
+          throw error;
         } finally {
           await Promise.all([cluster.stop(), far?.stop()]);
         }
