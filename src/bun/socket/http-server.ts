@@ -4,10 +4,15 @@
  * These defaults of Bun are switched off: listening on all interfaces, sharing the port with an
  * unknown process (`reusePort`), error pages for developers, a body limit that responds without a
  * problem document.
+ *
+ * With HTTP/2, a handler cannot tell the protocols apart, reset a stream or end a connection. The runtime drops
+ * `Connection: close`, sends GOAWAY only when its listener stops, and has one idle timer for all streams of a
+ * connection. docs/reference/http2.md lists what follows from that.
  */
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { Certificate } from "./certificate.ts";
+import { describeBody } from "./http2-bodies.ts";
 import { listenError } from "./listen-error.ts";
 import { bindSocketFile } from "./socket-file.ts";
 
@@ -28,6 +33,8 @@ export interface HttpServerOptions {
   readonly logger: Logger;
   /** Seconds that a connection may be silent; up to 11 more pass before it is ended. */
   readonly idleTimeout?: number;
+  /** HTTP/2 is served beside HTTP/1.1: by ALPN with a certificate, and otherwise by prior knowledge. */
+  readonly http2?: boolean;
   /** Other processes may listen on the same address; the kernel distributes connections among them. */
   readonly isShared?: boolean;
   /** A stop holds responses back as a renewal does, so that it breaks no request of a busy client. */
@@ -59,7 +66,7 @@ export interface HttpServer {
 /** A server on a Unix socket, which has neither a port nor a certificate. */
 export type SocketServer = Pick<HttpServer, "pendingRequests" | "stop">;
 
-type ServingOptions = Pick<HttpServerOptions, "app" | "logger" | "idleTimeout">;
+type ServingOptions = Pick<HttpServerOptions, "app" | "logger" | "idleTimeout" | "http2">;
 
 /**
  * Bodies above this are refused by the parser, without a body in the response. The routes have
@@ -200,17 +207,18 @@ class Listener {
 
 /** The options of `Bun.serve` for any kind of address. @param deliver sees each response before the client does */
 function serving(
-  { app, logger, idleTimeout = IDLE_SECONDS }: ServingOptions,
+  { app, logger, idleTimeout = IDLE_SECONDS, http2 = false }: ServingOptions,
   deliver?: (response: Response) => Response | Promise<Response>,
 ) {
   const idleSeconds = allowedSilence(idleTimeout);
   return {
     development: false,
     maxRequestBodySize: BODY_BYTES_MAX,
-    // The runtime applies it to Unix sockets too, although its types allow it only for ports.
-    ...({ idleTimeout: FIRST_HEAD_SECONDS } as object),
+    // The runtime applies them to Unix sockets too, although its types allow them only for ports.
+    ...({ idleTimeout: FIRST_HEAD_SECONDS, http2 } as object),
     fetch: (request: Request, timeouts: RequestTimeouts) => {
       timeouts.timeout(request, idleSeconds);
+      if (http2) describeBody(request);
       const response = app.fetch(request, timeouts);
       if (deliver === undefined) return response;
       return response instanceof Promise ? response.then(deliver) : deliver(response);

@@ -48,6 +48,7 @@ const RESET = "reset by the peer";
 /** Before a link is open. With TLS the handshake is over on this side when the other one looks at the certificate. */
 const MAY_WANT_TLS = "; it may want TLS, with peer-cert, peer-key and peer-ca";
 const CLIENT_PORT = "a client port; give the peer address of that node, which is its setting peer";
+const NO_PEER = `it responds like ${CLIENT_PORT}`;
 /** The runtime's message for a server with TLS that has only HTTP/1.1. */
 const NO_HTTP2 = "h2 is not supported";
 const MAY_REFUSE = "; if it refuses the certificate of this node, its log says why";
@@ -134,7 +135,7 @@ export class LinkConnection {
     // The runtime resets the stream with this code if the response is not HTTP/2.
     const isGarbled =
       reason === RESET && !hasTls && resetCode === http2.constants.NGHTTP2_INTERNAL_ERROR;
-    if (isGarbled || reason === NO_HTTP2) return [`it responds like ${CLIENT_PORT}`, "other-port"];
+    if (isGarbled || reason === NO_HTTP2 || reason === NO_PEER) return [NO_PEER, "other-port"];
     if (reason !== RESET) return [reason];
     const hint = hasTls ? MAY_REFUSE : `${MAY_WANT_TLS}, or be ${CLIENT_PORT}`;
     return [reason + hint, this.hangUp()];
@@ -171,6 +172,8 @@ export class LinkConnection {
 
   private answered(headers: http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader): void {
     const status = headers[":status"] ?? 0;
+    // A client port that serves HTTP/2 names its node in every response.
+    if (headers["x-node"] !== undefined) return this.end(NO_PEER);
     if (status !== 200) return this.refused(status);
     this.token = headers[TOKEN_HEADER]?.toString();
     const { stream, link } = this;

@@ -121,7 +121,8 @@ export function chooseCores(dataDir: string, wanted: number, known: readonly num
 function openPlaceholder(config: Config, logger: Logger): HttpServer {
   const { certificate } = new ClientSecurity(config, logger);
   const { host: hostname, port } = config.listen;
-  const options = { app: new Door(config.nodeId), hostname, port, logger, certificate };
+  const { http2, nodeId } = config;
+  const options = { app: new Door(nodeId), hostname, port, logger, certificate, http2 };
   // Another process that shares its port would let us bind too, and clients would reach both sets
   // of nodes at random.
   void startHttpServer(options).stop(0);

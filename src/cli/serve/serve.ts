@@ -61,6 +61,7 @@ export async function serve(options: Options): Promise<void> {
     port: config.listen.port,
     logger,
     idleTimeout: Math.ceil(config.idleTimeoutMs / 1000),
+    http2: config.http2,
     certificate: security.certificate,
   });
   const redis = new RedisPort(config, security, logger, shared !== undefined);

@@ -76,14 +76,14 @@ async function openPorts(
   settings: SidecarSettings,
   logger: Logger,
 ): Promise<[ClientPort, HttpServer | undefined]> {
-  const { listen, metricsListen, sharePort: isShared } = settings;
+  const { listen, metricsListen, http2, sharePort: isShared } = settings;
   const at = ({ host: hostname, port }: Address) => ({ hostname, port, logger, isShared });
   const idleTimeout = SETTINGS.idleTimeoutMs.default / 1000;
   // An error of the metrics must come before the first connection of a caller is taken.
   const metrics = metricsListen && openMetrics(sidecar, at(metricsListen));
   let server: ClientPort | undefined;
   try {
-    server = new ClientPort({ ...at(listen), app, idleTimeout, isStopHeld: true });
+    server = new ClientPort({ ...at(listen), app, idleTimeout, http2, isStopHeld: true });
     await server.takeSocket(settings);
     return [server, metrics];
   } catch (thrown) {

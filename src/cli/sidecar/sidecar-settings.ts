@@ -20,6 +20,7 @@ const ABOUT = {
   listen: "HTTP address for the application",
   socket: "Unix socket on which to serve too",
   socketAccess: "users who may connect to the socket: owner, group or all",
+  http2: "serve HTTP/2 too, to callers with prior knowledge",
   hostNames: "host names that callers may use besides localhost and the host of --listen",
   allowedOrigins: "origins whose web pages may use the sidecar (CORS)",
   insecureBindPublic:

@@ -15,6 +15,7 @@
  */
 import { joinBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
+import { DROPPED_BYTES_MAX } from "../../base/refused-body.ts";
 import { SlotSet, type Slotted } from "../../base/collections/slots.ts";
 import type { Timer, TimerClock } from "../../ports/clock.ts";
 import type { BodyObserver, RequestContext } from "./request-context.ts";
@@ -25,8 +26,6 @@ import type { HttpLimits } from "./limits.ts";
 /** Larger ones are read in chunks; at the minimum rate this much takes 8 s. */
 const WHOLE_BYTES_MAX = 32 * 1024;
 const SWEEP_MS = 1000;
-/** This much of a refused body is read and discarded, so that the client gets to read the error. */
-const DROPPED_BYTES_MAX = 64 * 1024 * 1024;
 const DROPPING_MS_MAX = 5000;
 const TAKES_BODY: ReadonlySet<string> = new Set(["PUT", "POST", "PATCH"]);
 

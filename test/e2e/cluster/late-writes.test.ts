@@ -1,6 +1,7 @@
 /** A real node is stopped with writes in its sockets, whose clients leave and write again at another node. */
 import { expect, test } from "bun:test";
 import { once } from "node:events";
+import { constants } from "node:http2";
 import { connect } from "node:net";
 import { BATCH_TYPE, encodeGroup } from "../../../src/base/encoding/batch-groups.ts";
 import { STALL_MS } from "../../../src/cluster/membership/pause-guard.ts";
@@ -8,6 +9,7 @@ import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { type ClusterProcess, withCluster } from "../../harness/node-process.ts";
 import { until } from "../../harness/until.ts";
+import { Http2Client } from "../../support/http2-client.ts";
 import { encoded } from "../../support/resp-text.ts";
 
 const BUCKETS = {
@@ -82,9 +84,12 @@ async function stallWithWrites(cluster: ClusterProcess, redisPort: number): Prom
       port: redisPort,
     })),
   ]);
+  using kept = new Http2Client(cluster.url(0));
+  const streams = NAMES.map((bucket) => ({ bucket, key: "stream" }));
+  const keys = [...writes, ...streams];
   const putAll = (node: number, suffix: string): Promise<unknown> =>
     Promise.all(
-      writes.map(({ bucket, key }) => {
+      keys.map(({ bucket, key }) => {
         const init = { method: "PUT", body: "new", headers: { "X-TTL": "1h" } };
         const put = () => fetch(cluster.key(node, bucket, key + suffix), init);
         return until("the write succeeds", put, ({ status }) => status === 204);
@@ -92,8 +97,15 @@ async function stallWithWrites(cluster: ClusterProcess, redisPort: number): Prom
     );
 
   const { child } = cluster.node(0);
+  await kept.fetch("/healthz");
   child.kill("SIGSTOP");
   try {
+    // A client of HTTP/2 leaves by a reset of its stream, and keeps the connection.
+    for (const { bucket, key } of streams) {
+      const { stream } = kept.begin(`PUT /v1/kv/${bucket}/${key}`, { "content-length": 3 });
+      await once(stream.end("old"), "finish");
+      stream.close(constants.NGHTTP2_CANCEL);
+    }
     await Promise.all(writes.map(({ port, text }) => sendAndClose(port, text)));
     await Promise.all([putAll(1, ""), Bun.sleep(2 * STALL_MS)]);
   } finally {
@@ -103,7 +115,7 @@ async function stallWithWrites(cluster: ClusterProcess, redisPort: number): Prom
   await putAll(0, "-later");
   await untilAllUp(cluster);
   const undone: string[] = [];
-  for (const { bucket, key } of writes) {
+  for (const { bucket, key } of keys) {
     const response = await fetch(cluster.key(1, bucket, key));
     const leftMs = Date.parse(response.headers.get("X-Expires-At") ?? "") - Date.now();
     if ((await response.text()) !== "new" || !(leftMs <= 3_601_000))
@@ -116,6 +128,6 @@ async function stallWithWrites(cluster: ClusterProcess, redisPort: number): Prom
 test("a woken node runs no write whose client has left, whatever its bucket and its interface", async () => {
   const port = freePort();
   const redis = ["--redis-port", `${port}`, "--redis-buckets", NAMES.join()];
-  const argsOf = (index: number) => (index === 0 ? redis : []);
+  const argsOf = (index: number) => (index === 0 ? [...redis, "--http2"] : []);
   await withCluster(3, (cluster) => stallWithWrites(cluster, port), { argsOf });
 }, 120_000);
