@@ -4,7 +4,7 @@ import { Tally } from "../../src/load/tally.ts";
 import { ROWS as SHAPES } from "../shapes/rows.ts";
 import type { Driver } from "../support/driver.ts";
 import { runLoad } from "../support/run-load.ts";
-import type { Measured, RowResult } from "./results.ts";
+import { type Measured, PROTOCOLS, type RowResult } from "./results.ts";
 import type { SecureCluster } from "./secure-clusters.ts";
 import { type Kind, loadsOn } from "./stored-data.ts";
 
@@ -24,6 +24,8 @@ export interface RateRow {
   readonly name: string;
   readonly what: string;
   readonly prepare: Prepare;
+  /** The same load over HTTP/2, which gives hutch a second figure. */
+  readonly overHttp2?: Prepare;
   /** The row gets another cluster of hutch, which has the same data in a strong bucket. */
   readonly isStrong?: true;
   /** Short rounds would leave flushes and compactions to the pauses, so the row has one round of `--hold` seconds. */
@@ -32,8 +34,19 @@ export interface RateRow {
 
 /** The large writes come last, because their compaction would slow the next row. */
 export const RATE_ROWS: readonly RateRow[] = [
-  { name: "get", what: "quorum reads of 1 KB", prepare: storedKeys("read") },
-  { name: "put", what: "durable writes of 1 KB", prepare: storedKeys("write"), isWrite: true },
+  {
+    name: "get",
+    what: "quorum reads of 1 KB",
+    prepare: storedKeys("read"),
+    overHttp2: storedKeys("read", true),
+  },
+  {
+    name: "put",
+    what: "durable writes of 1 KB",
+    prepare: storedKeys("write"),
+    overHttp2: storedKeys("write", true),
+    isWrite: true,
+  },
   {
     name: "strong-put",
     what: "linearizable writes of 1 KB",
@@ -50,9 +63,9 @@ export const RATE_ROWS: readonly RateRow[] = [
   },
 ];
 
-function storedKeys(kind: Kind): Prepare {
+function storedKeys(kind: Kind, isHttp2 = false): Prepare {
   return async (cluster) => {
-    const nextLoad = loadsOn(cluster, kind);
+    const nextLoad = loadsOn(cluster, kind, isHttp2);
     return (seconds) => runLoad(nextLoad(), { seconds, warmupSeconds: LEAD_SECONDS });
   };
 }
@@ -81,32 +94,42 @@ export function shape(name: string): Prepare {
   };
 }
 
+interface Contestant {
+  readonly cluster: SecureCluster;
+  readonly slice: Slice;
+}
+
+/** Returns one result for each protocol of hutch. They share the rounds of etcd, and the counts of calls. */
 export async function measureRate(
   driver: Driver,
-  { name, what, prepare, isWrite }: RateRow,
+  { name, what, prepare, overHttp2, isWrite }: RateRow,
   hutch: SecureCluster,
   etcd: SecureCluster,
-): Promise<RowResult> {
-  const slices = new Map([
-    [hutch, await prepare(hutch)],
-    [etcd, await prepare(etcd)],
-  ]);
-  const run: (cluster: SecureCluster, seconds: number) => Promise<Tally> = (cluster, seconds) =>
-    slices.get(cluster)!(seconds);
-  await driver.warmUp([hutch, etcd], run);
-  const round = async (cluster: SecureCluster, seconds: number): Promise<Tally> => {
+): Promise<RowResult[]> {
+  const own: Contestant[] = [{ cluster: hutch, slice: await prepare(hutch) }];
+  if (overHttp2 !== undefined) own.push({ cluster: hutch, slice: await overHttp2(hutch) });
+  const peer: Contestant = { cluster: etcd, slice: await prepare(etcd) };
+  // etcd stands between the protocols, so that each of them begins after a rest.
+  const contestants = own.toSpliced(1, 0, peer);
+  await driver.warmUp(contestants, ({ slice }, seconds) => slice(seconds));
+  const round = async ({ cluster, slice }: Contestant, seconds: number): Promise<Tally> => {
     // What the other system has left to do must not take this one's cores.
     await (cluster === hutch ? etcd : hutch).settle(false);
-    return run(cluster, isWrite ? driver.number("hold") : seconds);
+    return slice(isWrite ? driver.number("hold") : seconds);
   };
-  const rounds = await driver.inRounds([hutch, etcd], round, isWrite ? 1 : driver.roundCount);
-  return {
+  const rounds = await driver.inRounds(contestants, round, isWrite ? 1 : driver.roundCount);
+  const counts = callsOf(
+    "hutch",
+    own.flatMap((each) => rounds.get(each)!),
+  );
+  return own.map((each, index) => ({
     name,
     what,
+    ...(overHttp2 && { part: PROTOCOLS[index]! }),
     unit: "a second",
-    hutch: ratesOf("hutch", rounds.get(hutch)!),
-    etcd: ratesOf("etcd", rounds.get(etcd)!),
-  };
+    hutch: { ...ratesOf("hutch", rounds.get(each)!), ...counts },
+    etcd: ratesOf("etcd", rounds.get(peer)!),
+  }));
 }
 
 /** Throws if the rounds give no honest rate. */

@@ -5,6 +5,7 @@ import {
   type Origin,
   type Results,
   type RowResult,
+  PROTOCOLS,
   labelOf,
   processorOf,
 } from "./results.ts";
@@ -19,7 +20,10 @@ const RANGED_RUNS_MAX = 3;
 export function withReadmeTable(readme: string, headlines: readonly Results[]): string {
   const results = headlines.find((each) => processorOf(each) === README_PROCESSOR);
   if (results === undefined) throw new Error(`Cannot find the results of ${README_PROCESSOR}`);
-  return withBlock(readme, [tableOf([results]), `Measured on ${captionOf(results)}`]);
+  return withBlock(readme, [
+    tableOf([results]),
+    `${protocolsOf([results])}Measured on ${captionOf(results)}`,
+  ]);
 }
 
 /** Gives docs/reference/figures.md the results of every processor. */
@@ -30,7 +34,7 @@ export function withHeadline(
 ): string {
   return withBlock(page, [
     tableOf(headlines),
-    "[`bun run bench headline`](../../bench/README.md#the-headline) ran the default build:",
+    `${protocolsOf(headlines)}[\`bun run bench headline\`](../../bench/README.md#the-headline) ran the default build:`,
     headlines.map((results) => `- On ${captionOf(results)}`).join("\n"),
     "In [`bun run bench builds`](../../bench/README.md#the-two-builds), one node with 1 GB on disk holds a p99 of 10 ms:",
     oneNodes.map(oneNodeItemOf).join("\n"),
@@ -39,8 +43,13 @@ export function withHeadline(
 
 /** One line of the table, given its parts on each processor. A processor that lacks the row has empty cells. */
 export function lineOf(partsByProcessor: readonly (readonly RowResult[])[]): string {
-  const cells = partsByProcessor.flatMap((parts) => SYSTEMS.map((system) => cellOf(parts, system)));
-  return `| ${labelOf(partsByProcessor.find((parts) => parts.length > 0)!)} | ${cells.join(" | ")} |`;
+  const fullest = partsByProcessor.reduce((most, parts) =>
+    parts.length > most.length ? parts : most,
+  );
+  const cells = partsByProcessor.flatMap((parts) =>
+    SYSTEMS.map((system) => cellOf(parts, system, fullest)),
+  );
+  return `| ${labelOf(fullest)} | ${cells.join(" | ")} |`;
 }
 
 /** Replaces the text between the page's two markers. */
@@ -61,13 +70,28 @@ function tableOf(headlines: readonly Results[]): string {
   ].join("\n");
 }
 
-function cellOf(parts: readonly RowResult[], system: (typeof SYSTEMS)[number]): string {
-  if (parts.length === 0) return "";
+/** @param fullest the parts that the line's label names */
+function cellOf(
+  all: readonly RowResult[],
+  system: (typeof SYSTEMS)[number],
+  fullest: readonly RowResult[],
+): string {
+  if (all.length === 0) return "";
+  // etcd has one protocol.
+  const parts = system === "etcd" && all[0]!.part === PROTOCOLS[0] ? all.slice(0, 1) : all;
+  const note = system === "hutch" && all.length < fullest.length ? ` (${fullest[0]!.part})` : "";
   const [text, unit] = parts[0]!.unit === "ms" ? [inMs, " ms"] : [perSecond, "/s"];
   const figures = parts.map(({ [system]: { figures: runs } }) =>
     runs.length > 1 && runs.length <= RANGED_RUNS_MAX ? rangeText(runs, text) : text(median(runs)),
   );
-  return `${figures.join(" and ")}${unit}`;
+  return `${figures.join(" and ")}${unit}${note}`;
+}
+
+/** Empty while no row names a protocol. */
+function protocolsOf(headlines: readonly Results[]): string {
+  return headlines.some(({ rows }) => rows.some(({ part }) => part === PROTOCOLS[1]))
+    ? "hutch is called over HTTP/1.1 unless a row names HTTP/2, which needs `--http2`. etcd is called over gRPC. "
+    : "";
 }
 
 function captionOf(results: Results): string {

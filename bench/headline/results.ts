@@ -4,6 +4,9 @@ import { join } from "node:path";
 
 const MEASURED = join(import.meta.dir, "measured");
 
+/** Of hutch's clients. A row that has both has them as its parts, and any other row uses the first. */
+export const PROTOCOLS: readonly string[] = ["HTTP/1.1", "HTTP/2"];
+
 export interface Measured {
   /** One for each round. */
   readonly figures: readonly number[];

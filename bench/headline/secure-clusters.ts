@@ -13,6 +13,7 @@ import { ETCD_QUOTA_BYTES, Processes, asksAt, complaintAboutAcks } from "../supp
 import { etcdTlsFlags, initMachines, tokenIn, trustIn } from "../support/credentials.ts";
 import { etcdClient, requireToken } from "../support/etcd-client.ts";
 import { asHutch } from "../support/executables.ts";
+import { hutchHttp2Client } from "../support/http2-caller.ts";
 import type { RunningLoad } from "../support/run-load.ts";
 
 /** Each machine needs an address of its own, but all certificates are also valid for `HOST`. */
@@ -114,11 +115,11 @@ export class SecureCluster extends Contestant {
     return this.name === "hutch" ? new HutchCaller(target) : new EtcdCaller(target);
   }
 
-  /** In etcd, the bucket is a prefix of the keys. */
-  generator(bucket: string, load: Omit<StoreLoad, "targets">): RunningLoad {
+  /** In etcd, the bucket is a prefix of the keys, and the protocol is always gRPC. */
+  generator(bucket: string, load: Omit<StoreLoad, "targets">, isHttp2 = false): RunningLoad {
     const options = { ...load, targets: this.targets };
-    if (this.name === "etcd")
-      return new CallLoad(etcdClient, { ...options, keyPrefix: `${bucket}/` });
+    const client = this.name === "etcd" ? etcdClient : isHttp2 && hutchHttp2Client;
+    if (client) return new CallLoad(client, { ...options, keyPrefix: `${bucket}/` });
     const headers = [`Authorization: Bearer ${this.#started.token}`];
     const protocol = hutchProtocol(bucket, load.valueBytes, headers, load.windows);
     return new Load({ ...options, protocol });
@@ -153,7 +154,7 @@ async function startHutch(executable: string, nodeCount: number): Promise<Starte
   const { directory, targets, machines } = await newMachines(nodeCount);
   const seeds = machines.map(({ peer }) => peer).join();
   const commands = machines.map(({ own, client, peer }) => [
-    ...[...asHutch(executable), "serve"],
+    ...[...asHutch(executable), "serve", "--http2"],
     ...["--config", join(own, "hutch.toml"), "--data-dir", join(own, "data")],
     ...["--listen", client, "--peer", peer, "--advertise", peer, "--seeds", seeds],
   ]);

@@ -26,9 +26,13 @@ export const STORED: DataSet = {
 export type Kind = "read" | "write" | "reference";
 
 /** Returns a source of loads on uniform keys. Each load goes on with other keys, and has a closed loop without a rate. */
-export function loadsOn(cluster: SecureCluster, kind: Kind): (rate?: number) => RunningLoad {
+export function loadsOn(
+  cluster: SecureCluster,
+  kind: Kind,
+  isHttp2 = false,
+): (rate?: number) => RunningLoad {
   const { keyCount } = scaled(STORED, cluster.setup.scale);
-  const prng = new Prng(`bench/headline/${kind}`);
+  const prng = new Prng(`bench/headline/${kind}${isHttp2 ? "/http2" : ""}`);
   const choose = uniform(prng, keyCount);
   const workload =
     kind === "reference" ? mixed(prng, SHARES, choose, new KeySpace(keyCount)) : only(kind, choose);
@@ -38,6 +42,6 @@ export function loadsOn(cluster: SecureCluster, kind: Kind): (rate?: number) => 
         ? { connections: IN_FLIGHT.closed }
         : { connections: IN_FLIGHT.open, ratePerSecond: rate };
     const folder = `${STORED.bucket}/${KEY_PREFIX.slice(0, -1)}`;
-    return cluster.generator(folder, { ...JSON_VALUES, ...loop, workload });
+    return cluster.generator(folder, { ...JSON_VALUES, ...loop, workload }, isHttp2);
   };
 }

@@ -97,7 +97,7 @@ async function measureStrong(
   row: RateRow,
   executable: string,
   etcd: SecureCluster,
-): Promise<RowResult> {
+): Promise<RowResult[]> {
   const hutch = await SecureCluster.ofHutch(executable, driver.number("scale"));
   await hutch.makeStrong(STORED.bucket);
   await fill(hutch, { ...STORED, isStrong: true });

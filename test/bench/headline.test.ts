@@ -99,6 +99,24 @@ test("each processor has its own columns and bars, also if it lacks a row", () =
   expect(ratios(both).toString()).toMatch(/>A<[^]*>2.00x<[^]*>B<[^]*>3.00x<[^]*>0.50x</);
 });
 
+test("the protocols of hutch share a line, also beside a result that has only one", () => {
+  const measured = (figure) => ({ figures: [figure], calls: 1, failed: 0 });
+  const row = { name: "get", what: "get", unit: "a second", etcd: measured(2) };
+  const rows = ["HTTP/1.1", "HTTP/2"].map((part, index) => ({
+    ...row,
+    part,
+    hutch: measured(4 + index),
+  }));
+  const both = [
+    { ...results, rows: [{ ...row, hutch: measured(3) }] },
+    { ...results, rows },
+  ];
+  const page = withHeadline(manual, both, oneNodes);
+  expect(page).toContain("| get, HTTP/1.1 and HTTP/2 | 3/s (HTTP/1.1) | 2/s | 4 and 5/s | 2/s |");
+  expect(page).toContain("over HTTP/1.1 unless a row names HTTP/2");
+  expect(ratios(both).toString()).toMatch(/HTTP\/1.1<[^]*>2.00x<[^]*HTTP\/2<[^]*>2.50x</);
+});
+
 test("the p99s of reads and of writes share a line, and each has a bar", () => {
   const tally = new Tally();
   tally.latencies.read.record(2);
