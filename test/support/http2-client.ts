@@ -35,8 +35,8 @@ export class Http2Client implements Disposable {
   async fetch(path: string, init: RequestInit = {}): Promise<Response> {
     const request = new Request(`http://localhost${path}`, init);
     const { pathname, search } = new URL(request.url);
-    const { host, ...headers } = Object.fromEntries(request.headers);
-    const body = init.body === undefined ? undefined : await request.bytes();
+    const { host, connection: _, ...headers } = Object.fromEntries(request.headers);
+    const body = request.body === null ? undefined : await request.bytes();
     const { stream, response } = this.begin(
       `${request.method} ${pathname}${search}`,
       {
