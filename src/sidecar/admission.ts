@@ -7,6 +7,7 @@
  * a limit, and still locks out no other.
  */
 import { HutchError } from "../base/errors.ts";
+import { HeldRefusals } from "../http/gate/held-refusals.ts";
 import { MinuteLog } from "../ports/minute-log.ts";
 import type { Incoming } from "./incoming.ts";
 import {
@@ -21,6 +22,7 @@ import {
 } from "./limits.ts";
 import type { NodesOptions } from "./nodes.ts";
 import { type Holding, type Tenant, Tenants, noHoldings } from "./tenants.ts";
+import { clockOf } from "./timing.ts";
 
 const WATCH_PATH = /^\/(?:v1\/watch|redis\/[^/]+\/p?subscribe)\//i;
 const FULL: Readonly<Record<Holding, string>> = {
@@ -36,6 +38,7 @@ export class Admission {
   readonly held: Record<Holding, number> = noHoldings();
   readonly #options: NodesOptions;
   readonly #limits: Readonly<Record<Holding, number>>;
+  readonly #refusals: HeldRefusals;
   readonly #logs = new Map<string, MinuteLog>();
 
   constructor(options: NodesOptions) {
@@ -44,6 +47,7 @@ export class Admission {
     const streams = Math.min(STREAMS_MAX, Math.floor(watches / 2));
     this.tenants = new Tenants(nowMs);
     this.#options = options;
+    this.#refusals = new HeldRefusals(clockOf(options.platform));
     this.#limits = { requests: REQUESTS_MAX, watches, streams, bodyBytes: KEPT_BYTES_MAX };
   }
 
@@ -61,6 +65,7 @@ export class Admission {
     if (!incoming.named) this.#requireRoom(tenant, isOfWatch ? "watches" : "streams", 1);
     this.keep(tenant, bodyBytes);
     this.#count(tenant, "requests", 1);
+    this.#refusals.admittedCount++;
     // Any number of watches can arrive before the first one is open.
     if (isOfWatch) this.#count(tenant, "watches", 1);
     return tenant;
@@ -69,6 +74,14 @@ export class Admission {
   leave(incoming: Incoming, tenant: Tenant): void {
     this.#count(tenant, "requests", -1);
     if (isWatch(incoming)) this.#count(tenant, "watches", -1);
+  }
+
+  /** In a flood, it delays HTTP 429. Callers that repeat at once would otherwise take all of the sidecar's time. */
+  paced({ head, timeoutMs = Infinity }: Incoming, refusal: Response): Response | Promise<Response> {
+    if (refusal.status !== 429 || head.isChunked) return refusal;
+    const deadlineMs = this.#options.platform.nowMs() + timeoutMs / 2;
+    const held = this.#refusals.hold(Math.max(head.contentLength, 0), deadlineMs);
+    return held?.then(() => refusal) ?? refusal;
   }
 
   /** Counts bytes of a request's body until `release`. @throws HutchError `overloaded`, and then counts none */
@@ -93,8 +106,8 @@ export class Admission {
     tenant.count(holding, change);
   }
 
-  #requireRate({ limitedMs }: Tenant): void {
-    if (limitedMs === 0) return;
+  #requireRate({ held, limitedMs }: Tenant): void {
+    if (held.requests < LIMITED_REQUESTS_MAX || limitedMs === 0) return;
     this.#note("rate", LIMITED_REQUESTS_MAX);
     throw new HutchError(
       "rate-limited",

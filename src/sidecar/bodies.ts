@@ -15,12 +15,12 @@ import {
   isLastRequest,
 } from "../http/request/body-reader.ts";
 import type { HttpLimits } from "../http/request/limits.ts";
-import type { TimerClock } from "../ports/clock.ts";
 import type { Admission } from "./admission.ts";
 import type { Effect } from "./effects.ts";
 import type { Incoming } from "./incoming.ts";
 import { BODY_BYTES_MAX } from "./limits.ts";
 import type { Tenant } from "./tenants.ts";
+import { clockOf } from "./timing.ts";
 
 type Pieces = AsyncIterableIterator<Uint8Array>;
 
@@ -37,10 +37,6 @@ function takesBody({ isRead, method }: Incoming): boolean {
 
 function isStreamed({ head }: Incoming): boolean {
   return head.isChunked || head.contentLength > BODY_BYTES_MAX;
-}
-
-export function clockOf({ nowMs, alarm }: Platform): TimerClock {
-  return { monoMs: nowMs, after: (ms, ring) => ({ cancel: alarm(ms, ring) }) };
 }
 
 export class Bodies {

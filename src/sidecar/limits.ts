@@ -13,7 +13,7 @@ export const RESERVE_SHARE: number = 1 / 4;
 export const QUIET_SHARE: number = 1 / 32;
 /** A watch takes two file descriptors. This leaves half of them to other requests. */
 export const DESCRIPTORS_PER_WATCH: number = 4;
-/** The requests of a token that wait after a node has refused it with HTTP 429. A further one gets that at once. */
+/** The requests of a token that wait after a node has refused it with HTTP 429. A further one gets that too. */
 export const LIMITED_REQUESTS_MAX: number = 32;
 /** The memory for the state of tokens. Beyond it, unused ones are forgotten. */
 export const TENANTS_BYTES_MAX: number = 4 * 1024 * 1024;

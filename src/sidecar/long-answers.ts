@@ -5,9 +5,9 @@
 import type { Platform } from "../client/platform/platform.ts";
 import { LargeAnswers } from "../http/request/large-answers.ts";
 import type { HttpLimits } from "../http/request/limits.ts";
-import { clockOf } from "./bodies.ts";
 import type { Incoming } from "./incoming.ts";
 import { LONG_ANSWERS_BYTES_MAX } from "./limits.ts";
+import { clockOf } from "./timing.ts";
 
 /** On a Unix socket, the runtime does not tell when a response has been sent. It counts for this long. */
 const ON_SOCKET_MS = 1000;

@@ -133,8 +133,14 @@ export class Sidecar {
       if (hot instanceof Promise) return this.#awaitHot(incoming, hot);
       return hot ?? (incoming.named ? undefined : this.#own(incoming)) ?? this.#forward(incoming);
     } catch (thrown) {
-      return this.#bodies.refuse(incoming, this.#problem(incoming, thrown));
+      return this.#refuse(incoming, thrown);
     }
+  }
+
+  #refuse(incoming: Incoming, thrown: unknown): Answer {
+    const answer = this.#bodies.refuse(incoming, this.#problem(incoming, thrown));
+    const paced = (refusal: Response): Answer => this.#admission.paced(incoming, refusal);
+    return answer instanceof Promise ? answer.then(paced) : paced(answer);
   }
 
   /** Only the request that loads a hot key counts as waiting. */
@@ -144,7 +150,7 @@ export class Sidecar {
       .catch((thrown: unknown) => {
         // The caller whose request it shared has left.
         const isOrphaned = thrown instanceof DOMException && !incoming.signal.aborted;
-        return isOrphaned ? this.#serve(incoming) : this.#problem(incoming, thrown);
+        return isOrphaned ? this.#serve(incoming) : this.#refuse(incoming, thrown);
       });
   }
 

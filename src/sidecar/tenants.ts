@@ -62,9 +62,7 @@ export class Tenant implements TransportTenant {
     this.#limitedRetries = new RetryBudget(tenants.nowMs());
   }
 
-  /** The time for which a further request is refused because of the token's rate; 0 if it may wait. */
   get limitedMs(): number {
-    if (this.held.requests < LIMITED_REQUESTS_MAX) return 0;
     return Math.max(0, this.#limitedUntilMs - this.#tenants.nowMs());
   }
 

@@ -2,7 +2,9 @@
  * Where the time of one request goes, for `slow_request`. The time until its first attempt is `admission`. From then on
  * it is `forward`, and counts against the node of the latest attempt.
  */
+import type { Platform } from "../client/platform/platform.ts";
 import { Waits } from "../http/request/request-context.ts";
+import type { TimerClock } from "../ports/clock.ts";
 
 /** The options of `fetch` for an attempt of a caller's request. */
 export interface TimedInit extends RequestInit {
@@ -34,4 +36,9 @@ export class Timing {
     if (isSent) waits.add("forward", endMs - this.#sentMs, this.#url);
     return waits;
   }
+}
+
+/** The platform's time, for the code that the sidecar shares with a node. */
+export function clockOf({ nowMs, alarm }: Platform): TimerClock {
+  return { monoMs: nowMs, after: (ms, ring) => ({ cancel: alarm(ms, ring) }) };
 }

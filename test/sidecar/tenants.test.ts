@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { joinBytes, utf8, utf8Text } from "../../src/base/bytes.ts";
 import { sidecarPlatform } from "../../src/cli/sidecar/run-sidecar.ts";
 import { CONCURRENCY_DEFAULT } from "../../src/client/transport/transport.ts";
+import { FLOOD_REFUSALS } from "../../src/http/gate/held-refusals.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
 import { withUnknownOutcomes } from "../../src/sidecar/batch-results.ts";
 import {
@@ -22,12 +23,12 @@ const OK = (): Response => respond("ok");
 
 type Node = (token: string, url: string) => Response | Promise<Response>;
 
-function respond(body: string | ReadableStream, status = 200): Response {
-  return new Response(body, { status, headers: { "X-Node": "n1", "Retry-After": "1" } });
+function respond(body: string | ReadableStream, status = 200, retryAfter = "1"): Response {
+  return new Response(body, { status, headers: { "X-Node": "n1", "Retry-After": retryAfter } });
 }
 
-function refusal(status: number, code: string): Response {
-  return respond(JSON.stringify({ status, code, retry: "safe", detail: code }), status);
+function refusal(status: number, code: string, retryAfter?: string): Response {
+  return respond(JSON.stringify({ status, code, retry: "safe", detail: code }), status, retryAfter);
 }
 
 /** The node is a function, and time stands still until `endPauses`. */
@@ -86,6 +87,41 @@ test("after HTTP 429 only a few calls of that token wait, and the others get it 
   isLimited = false;
   endPauses();
   expect((await Promise.all(calls)).filter(({ ok }) => ok)).toHaveLength(LIMITED_REQUESTS_MAX);
+});
+
+test("until the `Retry-After` of an HTTP 429, no new call of that token reaches a node", async () => {
+  const { side, sent, pauses, call, many, endPauses } = start(() =>
+    sent.length === 1 ? refusal(429, "rate-limited") : OK(),
+  );
+  const first = call("eager");
+  await soon("its pause", () => pauses.size === 1);
+  const later = many(5, "eager");
+  expect((await call("other")).status).toBe(200);
+  expect([sent, pauses.size]).toEqual([["eager", "other"], 6]);
+  const hurried = { headers: { Authorization: "eager", "X-Timeout": "1s" } };
+  expect((await side.call(KEY, hurried)).status).toBe(200);
+  endPauses();
+  expect((await Promise.all([first, ...later])).filter(({ ok }) => ok)).toHaveLength(6);
+});
+
+test("in a flood, HTTP 429 is delayed, and other tokens are not", async () => {
+  let nowMs = 0;
+  const pauses = new Set<() => void>();
+  const { call, many } = start(
+    (token) => (token === "eager" ? refusal(429, "rate-limited", "2") : OK()),
+    { nowMs: () => nowMs, alarm: (_, ring) => (pauses.add(ring), () => void pauses.delete(ring)) },
+  );
+  // Only the calls that are denied a retry end, and their places are taken again.
+  await Promise.race(many(LIMITED_REQUESTS_MAX + 1, "eager"));
+  await call("other");
+  many(LIMITED_REQUESTS_MAX, "eager");
+  await Promise.all(many(4 * FLOOD_REFUSALS, "eager"));
+  nowMs = 1000;
+  pauses.clear();
+  const refused = call("eager");
+  expect((await Promise.race([refused, call("other")])).status).toBe(200);
+  for (const ring of Array.from(pauses)) ring();
+  expect((await refused).status).toBe(429);
 });
 
 test("the retries of a token above its rate leave the retry budget to the others", async () => {

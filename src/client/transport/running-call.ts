@@ -64,6 +64,8 @@ export interface TransportOptions extends RetryRules {
 
 /** One of several parties that share a transport, and must not hold each other up. */
 export interface Tenant {
+  /** The time that is left of the `Retry-After` of its last HTTP 429. */
+  readonly limitedMs: number;
   /** Its own queues for that node, by the kind of call. */
   queuesAt(node: PoolNode): Record<string, CallQueue>;
   /** Notes HTTP 429, and returns whether the call may be retried. It stands for the shared retry budget. */

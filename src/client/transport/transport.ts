@@ -19,6 +19,7 @@
  * - A call keeps its slot during a pause, so the slots bound the load of the retries that are free.
  * - The calls of a tenant begin in queues of its own. One that pauses gives up its slot there, and is retried from
  *   queues that all tenants share. So it holds up no new call, and more tenants do not raise the rate of retries.
+ * - A new call of a tenant waits for the `Retry-After` of its last HTTP 429, which spares the nodes its refusal.
  * - If one attempt of a write has an unknown outcome, the error says so, regardless of later
  *   attempts.
  * - A streamed body has no overall limit: the timeout of an attempt counts from its last piece.
@@ -115,7 +116,7 @@ export class Transport {
     if (lane?.enter(1) === false) await this.#wait(running, lane);
     const kind = call.kind ?? outgoing?.kind ?? (call.isWrite ? "write" : "read");
     try {
-      for (let pauseMs = 0; ;) {
+      for (let pauseMs = firstPauseMs(running); ;) {
         if (pauseMs > 0) await sleep(platform, pauseMs, call.signal);
         pauseMs = 0;
         const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
@@ -367,6 +368,14 @@ function runningOf(request: WireRequest, call: TransportCall, options: Transport
     isUncertain: !!request.mayHaveRun,
     sentMs: request.sentMs ?? Infinity,
   };
+}
+
+/** A call that would lose more than half of its time makes no pause. */
+function firstPauseMs({ call, clock, timeoutMs }: Running): number {
+  const pauseMs = call.tenant?.limitedMs ?? 0;
+  if (pauseMs > timeoutMs / 2) return 0;
+  clock.spentMs += pauseMs;
+  return pauseMs;
 }
 
 function queueOf({ call, pausedFor }: Running, node: PoolNode, kind: CallKind): CallQueue {

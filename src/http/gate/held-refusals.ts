@@ -4,7 +4,7 @@
  *
  * A refusal has nothing left to begin, so it needs no queue and no abort signal. Those of one tick share a timer.
  */
-import type { Clock } from "../../ports/clock.ts";
+import type { TimerClock } from "../../ports/clock.ts";
 
 /** A flood lasts while each second has more refusals than this. */
 export const FLOOD_REFUSALS = 200;
@@ -29,7 +29,7 @@ export class HeldRefusals {
   count = 0;
   /** The requests that have left the queue for a slot in this second. */
   admittedCount = 0;
-  readonly #clock: Clock;
+  readonly #clock: TimerClock;
   /** By the time at which they are due. */
   readonly #ticks = new Map<number, Tick>();
   #bytes = 0;
@@ -37,7 +37,7 @@ export class HeldRefusals {
   #countInSecond = 0;
   #isFlood = false;
 
-  constructor(clock: Clock) {
+  constructor(clock: TimerClock) {
     this.#clock = clock;
   }
 
