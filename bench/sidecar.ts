@@ -5,9 +5,10 @@
  * Hot keys with a staleness bound, the CPU time of a call, and bursts, each beside its peer in the same rounds.
  * `clients` compares this client with that of `--client VERSION`. `restart` and `logouts` fail if a session does.
  * `hung` stops one of three nodes for `--hang SECONDS`, and counts the calls that fail.
- * `proxy` puts `hutch sidecar` beside nginx, in two minutes with `--seconds 3`; `sidecar/proxy.ts` has the method.
+ * `proxy` puts `hutch sidecar` beside nginx, in two minutes for each protocol with `--seconds 3`;
+ * `sidecar/proxy.ts` has the method.
  * `--scale 0.01` shrinks the bursts for a quick trial, and
- * `--protocols https` leaves out those over HTTP.
+ * `--protocols https` leaves out the bursts and the proxies before nodes without TLS.
  * `--other` adds reads without a bound, beside the nodes of another checkout.
  *
  * `hot` reads one key of about 100 bytes with a bound of 1 s, from four nodes. It compares the client with `bun:sqlite`
@@ -56,6 +57,9 @@ const { values: options } = parseArgs({
 });
 const ROUNDS = Number(options.rounds);
 const SECONDS = Number(options.seconds);
+const PROTOCOLS = (["http", "https"] as const).filter((protocol) =>
+  options.protocols.split(",").includes(protocol),
+);
 const BOUND_MS = 1000;
 const FLAGS = {
   checkout: true,
@@ -238,8 +242,7 @@ async function burstRow(path: string, { urls, ca }: ClientCluster, burst: Burst)
 
 async function bursts(): Promise<void> {
   const path = await bundled("client-bursts");
-  for (const protocol of ["http", "https"] as const) {
-    if (!options.protocols.split(",").includes(protocol)) continue;
+  for (const protocol of PROTOCOLS) {
     const cluster = await startClientCluster(protocol);
     // This burst warms up the nodes.
     await burstRow(path, cluster, { on: "Bun", kind: "put", count: 10_000 });
@@ -326,7 +329,9 @@ const PARTS: Readonly<Record<string, () => Promise<unknown>>> = {
   clients: () => compareClients({ version: options.client, rounds: ROUNDS, scale, directory }),
   bursts,
   hung,
-  proxy: () => compareWithNginx(ROUNDS, SECONDS),
+  async proxy() {
+    for (const protocol of PROTOCOLS) await compareWithNginx(protocol, ROUNDS, SECONDS);
+  },
   restart: async () => (failedCount += await restartUnderShop()),
   logouts: async () => (failedCount += await logoutsBesideTouches(Math.ceil(1000 * scale))),
 };

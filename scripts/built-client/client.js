@@ -3426,10 +3426,11 @@ class Outbox {
     this.#options = options;
     this.#node = node;
   }
-  send({ request, call, attemptMs }, init, sent) {
+  send(running, queue, init, sent) {
     const { platform } = this.#options;
+    const { request, call, attemptMs } = running;
     const { Authorization: token, ...headers } = init.headers;
-    const signal = call.isWrite ? call.signal : undefined;
+    const group = call.tenant ? queue : call.isWrite ? call.signal : undefined;
     if (call.isWrite)
       headers[PATIENCE_HEADER] = `${Math.ceil(attemptMs)}`;
     const route = request.method + request.path.split("/", 4)[3];
@@ -3438,19 +3439,19 @@ class Outbox {
     return new Promise((resolve, reject) => {
       if (!item)
         return resolve(undefined);
-      let batch = this.#open.get(signal);
+      let batch = this.#open.get(group);
       if (!batch || batch.token !== token || !batch.fits(item)) {
-        const next = batch = { token, signal, items: [], fits: batchSpace() };
-        this.#open.set(signal, next);
+        const next = batch = { token, group, items: [], fits: batchSpace() };
+        this.#open.set(group, next);
         next.fits(item);
         platform.atEndOfTurn(() => void inRoom(platform, () => this.#exchange(next)));
       }
-      batch.items.push({ ...item, sent, route, resolve, reject });
+      batch.items.push({ head: item.head, body: item.body, running, sent, route, resolve, reject });
     });
   }
   async #exchange(batch) {
-    if (this.#open.get(batch.signal) === batch)
-      this.#open.delete(batch.signal);
+    if (this.#open.get(batch.group) === batch)
+      this.#open.delete(batch.group);
     const { platform, pool } = this.#options;
     const items = batch.items.filter(({ sent }) => !sent.isCancelled);
     if (items.length < 2)
@@ -3458,7 +3459,12 @@ class Outbox {
     const [pending, controller] = [new Set(items), new AbortController];
     for (const item of items)
       item.sent.onCancel = () => {
-        if (pending.delete(item) && pending.size === 0)
+        if (!pending.delete(item))
+          return;
+        const { tenant, isWrite } = item.running.call;
+        if (tenant && isWrite)
+          abandon(pending);
+        if (pending.size === 0)
           controller.abort();
       };
     try {
@@ -3509,6 +3515,16 @@ class Outbox {
     this.#options.isCoalescing = false;
     return;
   }
+}
+function abandon(pending) {
+  const detail = "Cannot finish the write: another one in its batch was given up";
+  const retry = "safe-with-idempotency-key";
+  const error = new RequestError("write-indeterminate", detail, { status: -1, retry });
+  for (const { running, reject } of pending) {
+    running.hasLostBatch = true;
+    reject(error);
+  }
+  pending.clear();
 }
 
 // src/client/transport/race.ts
@@ -3740,14 +3756,15 @@ class Attempts {
     const { node, isHedge } = sent;
     const init = requestInit(request, this.#headers(running, budgetMs));
     running.mayBeResent = !!platform.mayResend?.(BATCH_INIT);
-    const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
-    const queue = node.queues[call.isWrite ? "write" : "read"];
+    call.onSend?.(node);
+    const isPlain = call.isSmall && !call.isAlone && !call.lane && !call.kind && !isHedge && failedCount === 0;
+    const queue = (call.tenant?.queuesAt(node) ?? node.queues)[call.isWrite ? "write" : "read"];
     const isBusy = isPlain && queue !== undefined && queue.runningCount > FEW;
     const { Authorization: token } = init.headers;
     if (isBusy && isCoalescing && node.takesBatches && this.mayShare(token, node)) {
       const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
       this.#outboxes.set(node, outbox);
-      const response = await outbox.send(running, init, sent);
+      const response = await outbox.send(running, queue, init, sent);
       running.hasLostBatch = response?.headers.has("X-Node") === false;
       if (response)
         return response;
@@ -5049,7 +5066,7 @@ class Transport {
       await this.#wait(running, lane);
     const kind = call.kind ?? outgoing?.kind ?? (call.isWrite ? "write" : "read");
     try {
-      for (let pauseMs = 0;; ) {
+      for (let pauseMs = firstPauseMs(running);; ) {
         if (pauseMs > 0)
           await sleep(platform, pauseMs, call.signal);
         pauseMs = 0;
@@ -5278,6 +5295,13 @@ function runningOf(request, call, options) {
     isUncertain: !!request.mayHaveRun,
     sentMs: request.sentMs ?? Infinity
   };
+}
+function firstPauseMs({ call, clock, timeoutMs }) {
+  const pauseMs = call.tenant?.limitedMs ?? 0;
+  if (pauseMs > timeoutMs / 2)
+    return 0;
+  clock.spentMs += pauseMs;
+  return pauseMs;
 }
 function queueOf({ call, pausedFor }, node, kind) {
   if (pausedFor)

@@ -30,7 +30,7 @@ export const TIERS: Readonly<Record<Tier | "byTime", readonly string[]>> = {
     ...["adapters/", "attacks/", "base/", "bun/", "causality/", "checkers/", "cli/", "client/"],
     ...["cluster/", "config/", "contract/", "fuzz/", "gossip/", "http/", "kernels/", "large/"],
     ...["merkle/", "ports/", "quorum/", "records/", "redis/", "ring/", "simulated-world/"],
-    ...["storage/", "strong/", "ui/"],
+    ...["sidecar/batches", "storage/", "strong/", "ui/"],
   ],
   system: [
     ...["backup/", "bench/", "docs/", "e2e/", "nemesis/", "ops/", "planted/", "released/"],

@@ -27,7 +27,10 @@ export function answerOf(
   method: string,
   hold?: (bytes: number) => boolean,
 ): NodeAnswer | Promise<NodeAnswer> {
-  const { status, headers } = response;
+  const { status, headers: given } = response;
+  // The result in a batch is short, and has only a map of its headers.
+  const isItem = given instanceof Map;
+  const headers = isItem ? new Headers([...given]) : given;
   // The node's connections and allowed origins are not those of the sidecar.
   if (headers.has("Connection"))
     for (const name of ["Connection", "Keep-Alive"]) headers.delete(name);
@@ -35,7 +38,7 @@ export function answerOf(
   // A HEAD may have been sent as a POST. It rejects if that response is broken already.
   if (method === "HEAD") response.body?.cancel().catch(() => undefined);
   if (method === "HEAD" || status === 204 || status === 304) return { status, headers, body: null };
-  const length = Number(headers.get("Content-Length") ?? Infinity);
+  const length = isItem ? 0 : Number(headers.get("Content-Length") ?? Infinity);
   if (length === Infinity) headers.delete("Transfer-Encoding");
   if (length > WHOLE_ANSWER_BYTES_MAX && status < 400 && !(length < Infinity && hold?.(length)))
     return { status, headers, body: response.body };

@@ -3,7 +3,8 @@
  *
  * Invariants:
  * - After an unknown outcome, only a request that is harmless or that the nodes recognise is sent again (`effects.ts`).
- * - The runtime resends no write by itself. A PUT or DELETE is streamed, and a command in a GET goes as a POST.
+ * - The runtime resends no write by itself. A PUT or DELETE is streamed or goes in a batch, and a command in a GET
+ *   goes as a POST.
  * - Only a request for one key, and the opening of a watch, have a deadline. Any other, and any with a streamed body,
  *   ends when its node falls silent.
  * - The caller gets a node's response unchanged, unless that would hide an unknown outcome, or advise a retry with a
@@ -32,10 +33,11 @@ import { Grace } from "./leaving-callers.ts";
 import type { LongAnswers } from "./long-answers.ts";
 import type { CallersRequest, Nodes } from "./nodes.ts";
 import type { Tenant } from "./tenants.ts";
-import type { TimedInit } from "./timing.ts";
 
 /** By default, a node refuses a longer timeout. */
 const TIMEOUT_MS_MAX = 60_000;
+/** A proxy may refuse a batch for any other header, which would end the batches of all tokens. */
+const PLAIN_TOKEN = /^[ -~]{1,512}$/;
 const KEPT_CODES: readonly ErrorCode[] = [
   "read-timeout",
   "body-timeout",
@@ -100,9 +102,8 @@ export class Forwarding {
       path: incoming.target,
       body,
       hasNewKey: this.#hasOwnKey || head.isFirstAttempt,
-      onInit: (init: TimedInit) => {
+      onInit: (init) => {
         grace?.admitAttempt();
-        init.timing = incoming.timing;
         // The transport's own way would drop the empty ones.
         Object.assign(init.headers!, headers); // `requestInit` has made them
       },
@@ -119,6 +120,8 @@ export class Forwarding {
       tenant: this.#tenant,
       isSmall: named !== undefined && !isOutgoing(body),
       mayMove: effect === "touch" || (isKnown && mayMove(body, head.consistency, isPlain)),
+      isAlone: !this.#mayGoInBatch(),
+      onSend: ({ url }) => incoming.timing.sent(url, platform.nowMs()),
       isNeverResent: true,
       isOnce: effect === "other",
     };
@@ -126,6 +129,14 @@ export class Forwarding {
       .run(request, call, (response) => this.#read(response, isWrite ? undefined : longAnswers))
       .catch((thrown: unknown) => this.#afterFailure(thrown));
     return isLong || (call.timeoutMs ?? 0) > TIMEOUT_MS_MAX ? incoming.patiently(answer) : answer;
+  }
+
+  /** A write that is given up leaves the others of its batch in doubt, so each must be one that is always repeated. */
+  #mayGoInBatch(): boolean {
+    const { method, hasQuery, head } = this.#incoming;
+    if (hasQuery || !PLAIN_TOKEN.test(head.authorization ?? "none")) return false;
+    if (this.#effect !== "overwrite") return method === "GET";
+    return head.timeout === undefined && (method === "PUT" || this.#body === undefined);
   }
 
   /** The transport tells each node its share of the time. A timeout that it cannot divide is passed on as it is. */

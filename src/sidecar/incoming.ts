@@ -98,7 +98,9 @@ export class Incoming extends RequestContext {
   passedHeaders(): Record<string, string> {
     const headers: Record<string, string> = {};
     this.request.headers.forEach((value, name) => {
-      if (!OWN_HEADERS.has(name)) headers[name] = value;
+      // The transport looks for the token under this spelling.
+      if (name === "authorization") headers["Authorization"] = value;
+      else if (!OWN_HEADERS.has(name)) headers[name] = value;
     });
     // The sidecar reads the results of a batch, so a proxy must not compress them.
     if (!this.named && this.path === "/v1/batch") delete headers["accept-encoding"];

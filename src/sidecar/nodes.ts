@@ -17,7 +17,6 @@ import type { Logger } from "../ports/logger.ts";
 import { ConfirmingPool } from "./confirming-pool.ts";
 import type { NamedKey } from "./incoming.ts";
 import { RING_EVERY_MS } from "./limits.ts";
-import type { TimedInit } from "./timing.ts";
 
 /** The pause after a failure, and after a new layout, whose nodes may still be starting. */
 const RING_AGAIN_MS = 1000;
@@ -79,16 +78,14 @@ export class Nodes {
       isRetryingProblems: true,
       isPatient: true,
     };
-    const sendConfirmed = pool.confirming(platform.sendEncoded);
-    const send = (url: string, init: TimedInit): Promise<Response> => {
-      init.timing?.sent(url, platform.nowMs());
-      return sendConfirmed(url, init);
-    };
     this.#options = options;
     this.pool = pool;
     this.transport = new Transport({
       ...rules,
-      platform: { ...platform, send },
+      platform: { ...platform, send: pool.confirming(platform.sendEncoded) },
+      isCoalescing: true,
+      // This `send` adds no token, so callers without one have the same rights.
+      isSharingForced: true,
       addressCheck: urls.length > 1 ? new CallersAddressCheck(platform, urls) : undefined,
     });
     const protocol = ["https:", "http:"].find((one) => urls.some((url) => url.startsWith(one)));
@@ -110,8 +107,8 @@ export class Nodes {
   }
 
   /** The name of the node to which a request has gone, or else its address; "" if it is forgotten. */
-  nameOf(requestUrl: string): string {
-    const node = this.pool.nodes.find(({ url }) => requestUrl.startsWith(`${url}/`));
+  nameOf(nodeUrl: string): string {
+    const node = this.pool.nodes.find(({ url }) => url === nodeUrl);
     if (node === undefined) return "";
     return node.isBalancer || node.id === "" ? shownUrl(node.url) : node.id;
   }

@@ -6,11 +6,6 @@ import type { Platform } from "../client/platform/platform.ts";
 import { Waits } from "../http/request/request-context.ts";
 import type { TimerClock } from "../ports/clock.ts";
 
-/** The options of `fetch` for an attempt of a caller's request. */
-export interface TimedInit extends RequestInit {
-  timing?: Timing;
-}
-
 export class Timing {
   startMs: number = 0;
   attemptCount: number = 0;
@@ -28,7 +23,7 @@ export class Timing {
     this.#url = url;
   }
 
-  /** Call it once. The `node` of the result is the URL of an attempt, which may contain a key. */
+  /** Call it once. The `node` of the result is the address of a node. */
   waitsUntil(endMs: number): Waits {
     const waits = this.#waits ?? new Waits();
     const isSent = this.attemptCount > 0;

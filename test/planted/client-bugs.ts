@@ -172,6 +172,12 @@ export const CLIENT: readonly PlantedBug[] = [
     ["sidecar/forwarding", "isNeverResent: true,", ""],
   ),
   bugOfTest(
+    "batch-hides-caller-that-left",
+    "A sidecar keeps a batch open after the caller of a write has left, so a stalled node begins that write later.",
+    ["sidecar/batches.test.ts", "has left its batch"],
+    ["client/transport/outbox", "if (tenant && isWrite) abandon(pending);", ""],
+  ),
+  bugOfTest(
     "sidecar-repeats-any-write",
     "The sidecar repeats a request that no node recognises, such as an increment of Upstash.",
     ["sidecar/failover.test.ts", "is not repeated, not even by the runtime"],

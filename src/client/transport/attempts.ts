@@ -266,14 +266,16 @@ export class Attempts {
     const { node, isHedge } = sent;
     const init = requestInit(request, this.#headers(running, budgetMs));
     running.mayBeResent = !!platform.mayResend?.(BATCH_INIT);
-    const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
-    const queue = node.queues[call.isWrite ? "write" : "read"];
+    call.onSend?.(node);
+    const isPlain =
+      call.isSmall && !call.isAlone && !call.lane && !call.kind && !isHedge && failedCount === 0;
+    const queue = (call.tenant?.queuesAt(node) ?? node.queues)[call.isWrite ? "write" : "read"];
     const isBusy = isPlain && queue !== undefined && queue.runningCount > FEW;
     const { Authorization: token } = init.headers as HeaderFields; // of `requestInit`
     if (isBusy && isCoalescing && node.takesBatches && this.mayShare(token, node)) {
       const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
       this.#outboxes.set(node, outbox);
-      const response = await outbox.send(running, init, sent);
+      const response = await outbox.send(running, queue, init, sent);
       running.hasLostBatch = response?.headers.has("X-Node") === false;
       if (response) return response;
     }

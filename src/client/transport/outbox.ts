@@ -6,11 +6,13 @@
  * has had no effect for it.
  *
  * A node must not begin a write that its caller has given up, and it sees only the end of the whole batch. So the
- * writes of a batch have the same signal, and each says how long it may wait.
+ * writes of a batch have the same signal, and each says how long it may wait. Those of a tenant have a signal each. One
+ * that is given up therefore ends the batch, and the others are retried as after a broken connection.
  */
 
 import { PATIENCE_HEADER } from "../../base/encoding/batch-groups.ts";
 import { endsPrerender } from "../platform/next-render.ts";
+import { RequestError } from "../values/errors.ts";
 import { RecentMap } from "../values/recent-map.ts";
 import {
   type BatchItem,
@@ -22,6 +24,7 @@ import {
 } from "../wire/request-batch.ts";
 import { watchBody } from "../wire/long-body.ts";
 import { requestInit } from "../wire/wire.ts";
+import type { CallQueue } from "./call-queue.ts";
 import { inRoom } from "./fetch-room.ts";
 import type { PoolNode } from "./node-pool.ts";
 import type { Cohort } from "./node-progress.ts";
@@ -40,15 +43,19 @@ export interface Cancellable {
 }
 
 interface Gathered extends BatchItem {
+  readonly running: Running;
   readonly sent: Cancellable;
   readonly route: string;
   readonly resolve: (response: Response | undefined) => void;
   readonly reject: (reason: unknown) => void;
 }
 
+/** What the calls of a batch have in common, besides their token. */
+type Group = CallQueue | AbortSignal | undefined;
+
 interface Batch {
   readonly token: string | undefined;
-  readonly signal: AbortSignal | undefined;
+  readonly group: Group;
   readonly items: Gathered[];
   readonly fits: (item: BatchItem) => boolean;
 }
@@ -59,7 +66,7 @@ export class Outbox {
   /** By method and bucket. */
   readonly #aloneUntilMs = new RecentMap<number>();
   /** They take further calls until they are full or sent. */
-  readonly #open = new Map<AbortSignal | undefined, Batch>();
+  readonly #open = new Map<Group, Batch>();
 
   constructor(options: TransportOptions, node: PoolNode) {
     this.#options = options;
@@ -68,41 +75,46 @@ export class Outbox {
 
   /** Resolves to `undefined` if the request has to be sent alone, and never if it is cancelled. */
   send(
-    { request, call, attemptMs }: Running,
+    running: Running,
+    queue: CallQueue,
     init: RequestInit,
     sent: Cancellable,
   ): Promise<Response | undefined> {
     const { platform } = this.#options;
+    const { request, call, attemptMs } = running;
     const { Authorization: token, ...headers } = init.headers as Record<string, string>; // of `requestInit`
-    const signal = call.isWrite ? call.signal : undefined;
+    const group = call.tenant ? queue : call.isWrite ? call.signal : undefined;
     if (call.isWrite) headers[PATIENCE_HEADER] = `${Math.ceil(attemptMs)}`;
     const route = request.method + request.path.split("/", 4)[3];
     const isAlone = (this.#aloneUntilMs.get(route) ?? 0) > platform.nowMs();
     const item = isAlone ? undefined : batchItem(request, headers);
     return new Promise((resolve, reject) => {
       if (!item) return resolve(undefined);
-      let batch = this.#open.get(signal);
+      let batch = this.#open.get(group);
       if (!batch || batch.token !== token || !batch.fits(item)) {
-        const next: Batch = (batch = { token, signal, items: [], fits: batchSpace() });
-        this.#open.set(signal, next);
+        const next: Batch = (batch = { token, group, items: [], fits: batchSpace() });
+        this.#open.set(group, next);
         next.fits(item);
         // `isCoalescing` requires this function.
         platform.atEndOfTurn!(() => void inRoom(platform, () => this.#exchange(next)));
       }
-      batch.items.push({ ...item, sent, route, resolve, reject });
+      batch.items.push({ head: item.head, body: item.body, running, sent, route, resolve, reject });
     });
   }
 
   /** Never rejects. */
   async #exchange(batch: Batch): Promise<void> {
-    if (this.#open.get(batch.signal) === batch) this.#open.delete(batch.signal);
+    if (this.#open.get(batch.group) === batch) this.#open.delete(batch.group);
     const { platform, pool } = this.#options;
     const items = batch.items.filter(({ sent }) => !sent.isCancelled);
     if (items.length < 2) return items[0]?.resolve(undefined);
     const [pending, controller] = [new Set(items), new AbortController()];
     for (const item of items)
       item.sent.onCancel = (): void => {
-        if (pending.delete(item) && pending.size === 0) controller.abort();
+        if (!pending.delete(item)) return;
+        const { tenant, isWrite } = item.running.call;
+        if (tenant && isWrite) abandon(pending);
+        if (pending.size === 0) controller.abort();
       };
     try {
       const request = batchRequest(items);
@@ -145,4 +157,16 @@ export class Outbox {
     this.#options.isCoalescing = false;
     return undefined;
   }
+}
+
+/** That is no fault of the node, and no reason to charge the retry budget, which all tenants share. */
+function abandon(pending: Set<Gathered>): void {
+  const detail = "Cannot finish the write: another one in its batch was given up";
+  const retry = "safe-with-idempotency-key";
+  const error = new RequestError("write-indeterminate", detail, { status: -1, retry });
+  for (const { running, reject } of pending) {
+    running.hasLostBatch = true;
+    reject(error);
+  }
+  pending.clear();
 }

@@ -86,6 +86,10 @@ export interface TransportCall {
   readonly turn?: Turn | undefined;
   /** The response is about one key, and is read whole. */
   readonly isSmall?: boolean;
+  /** It goes in no batch. */
+  readonly isAlone?: boolean;
+  /** Is told of each request of the call, also of one that goes in a batch. */
+  readonly onSend?: (node: PoolNode) => void;
   /** The write may be retried while a node still works on its first attempt. */
   readonly mayMove?: boolean;
   /** It ends with its first unknown outcome, so no time is saved for an attempt after a timeout. */
@@ -124,7 +128,7 @@ export interface Running extends FailureCounts {
   readonly failures: string[];
   /** The call has left its queue early, and has too little time left to divide it. */
   isHurried: boolean;
-  /** A proxy has failed the batch of the first attempt, which says little about the call alone. */
+  /** A proxy or another caller has ended the batch of the first attempt, which says little about the call alone. */
   hasLostBatch: boolean;
   /** The runtime may repeat the current attempt unseen, so no error proves that it was never sent. */
   mayBeResent: boolean;

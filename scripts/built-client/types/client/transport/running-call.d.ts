@@ -31,6 +31,8 @@ export interface TransportOptions extends RetryRules {
 }
 /** One of several parties that share a transport, and must not hold each other up. */
 export interface Tenant {
+	/** The time that is left of the `Retry-After` of its last HTTP 429. */
+	readonly limitedMs: number;
 	/** Its own queues for that node, by the kind of call. */
 	queuesAt(node: PoolNode): Record<string, CallQueue>;
 	/** Notes HTTP 429, and returns whether the call may be retried. It stands for the shared retry budget. */
@@ -50,6 +52,10 @@ export interface TransportCall {
 	readonly turn?: Turn | undefined;
 	/** The response is about one key, and is read whole. */
 	readonly isSmall?: boolean;
+	/** It goes in no batch. */
+	readonly isAlone?: boolean;
+	/** Is told of each request of the call, also of one that goes in a batch. */
+	readonly onSend?: (node: PoolNode) => void;
 	/** The write may be retried while a node still works on its first attempt. */
 	readonly mayMove?: boolean;
 	/** It ends with its first unknown outcome, so no time is saved for an attempt after a timeout. */
@@ -87,7 +93,7 @@ export interface Running extends FailureCounts {
 	readonly failures: string[];
 	/** The call has left its queue early, and has too little time left to divide it. */
 	isHurried: boolean;
-	/** A proxy has failed the batch of the first attempt, which says little about the call alone. */
+	/** A proxy or another caller has ended the batch of the first attempt, which says little about the call alone. */
 	hasLostBatch: boolean;
 	/** The runtime may repeat the current attempt unseen, so no error proves that it was never sent. */
 	mayBeResent: boolean;
