@@ -32,7 +32,7 @@ import { readExpiryOption } from "./commands/expiry.ts";
 import { ANY_VERSION, versionOf, wordsOfStep } from "./atomic-step.ts";
 import { type Answer, confirmed } from "./other-keys.ts";
 import { ASKS_FOR_BASIS, type Call, type OtherKey, encodeCall } from "./call-message.ts";
-import { type Commands, namesIn } from "./values/excerpt.ts";
+import { type Commands, namesInWrite } from "./values/excerpt.ts";
 import { DecodedCollections } from "./values/decoded-collections.ts";
 import { type Outcome, decodeOutcome } from "./minted-call.ts";
 import { Meter } from "./limits/meter.ts";
@@ -464,7 +464,7 @@ export class BucketCommands {
     const bytes = this.#writableKeyOf(key);
     const write = (isOnlyForSmall: boolean): Promise<WriteResult> =>
       this.#write(bytes, call, DEFAULT_EXPIRY, BY_COMMAND, "", isOnlyForSmall).then((result) => {
-        this.caller.addCost?.(costOfCommand(result, namesIn(commands) === undefined));
+        this.caller.addCost?.(costOfCommand(result, namesInWrite(commands) === undefined));
         return result;
       });
     if (commands.every(isCount)) return write(false);

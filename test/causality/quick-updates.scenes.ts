@@ -147,8 +147,10 @@ const TEXTS = ["1", "-2.5", "1e30", "inf", '{"a":"b","ab":1}', "\\", "\xff\n"];
 
 function runCommands(random: Prng, kind: (typeof KINDS)[number]): number {
   const names = Array.from({ length: 100 }, (_, at) => `member-${at}`);
-  const filled = <Item>(item: Item) => new Map(names.map((name) => [name, item]));
-  const items = { hash: filled("1"), zset: filled(1), set: new Set(names), list: names }[kind];
+  const filled = <Item>(itemAt: (at: number) => Item) =>
+    new Map(names.map((name, at) => [name, itemAt(at)]));
+  const scores = filled((at) => (at % 2 === 0 ? 1 : at));
+  const items = { hash: filled(() => "1"), zset: scores, set: new Set(names), list: names }[kind];
   const full: StoredEntry = { ...encodeValue({ kind, items }), expiresAtMs: 5000 };
   let [stored, excerpts] = [full, 0];
   for (let step = 0; step < STEPS; step++) {
@@ -216,6 +218,7 @@ function drawCommand(random: Prng, kind: (typeof KINDS)[number]): string[] {
     random.chance(0.5) ? random.pick(NAMES) : `member-${random.below(120)}`,
   );
   const index = (): string => `${random.pick([0, 1, 2, 50, 99, 100, -1, -2, -3, -100, 5000])}`;
+  const bound = (): string => random.pick(["", "("]) + random.pick([index(), text, "-inf"]);
   const options = random.pick([[], ["NX"], ["GT", "CH"]]);
   const [command, ...words] = random.pick(
     {
@@ -224,6 +227,7 @@ function drawCommand(random: Prng, kind: (typeof KINDS)[number]): string[] {
         [random.pick(["HSETNX", "HINCRBY", "HINCRBYFLOAT"]), name, text],
         [random.pick(["HGET", "HEXISTS", "HSTRLEN"]), name],
         [random.pick(["HMGET", "HDEL"]), ...many],
+        ["HLEN"],
       ],
       zset: [
         ["ZADD", ...options, ...many.flatMap((member, at) => [at === 0 ? text : `${at}`, member])],
@@ -234,10 +238,11 @@ function drawCommand(random: Prng, kind: (typeof KINDS)[number]): string[] {
           ...random.pick([[], ["2"], ["9"], [index()], [text]]),
         ],
         [random.pick(["ZMSCORE", "ZREM"]), ...many],
+        random.pick([["ZCARD"], ["zremrangebyscore", bound(), bound()]]),
       ],
       set: [
         [random.pick(["SADD", "SADD", "SREM", "SMISMEMBER"]), ...many],
-        ["SISMEMBER", name],
+        random.pick([["SISMEMBER", name], ["SCARD"]]),
       ],
       list: [
         [random.pick(["RPUSH", "rpush", "LPUSH", "RPUSHX", "LPUSHX"]), text, ...many.slice(0, 9)],

@@ -66,6 +66,16 @@ export const QUICK_UPDATES: readonly PlantedBug[] = [
     find: '"HSET HMSET", fields',
     replace: '"HSET HMSET", first',
   }),
+  bug("excerpt-lacks-end-of-range", "A removal by score spares the members at its upper bound.", {
+    file: "redis/values/excerpt.ts",
+    find: "score >= low && score <= high",
+    replace: "score >= low && score < high",
+  }),
+  bug("excerpt-counts-repeats", "A name that a text has twice is counted twice.", {
+    file: "redis/values/excerpt.ts",
+    find: "isCounted && indexed.hasRepeats",
+    replace: "false",
+  }),
   bug("excerpt-repeats-member", "A replaced member is also appended.", {
     file: "redis/values/excerpt.ts",
     find: "written.delete(name);",
@@ -95,8 +105,8 @@ export const QUICK_UPDATES: readonly PlantedBug[] = [
     "The index that a write leaves does not find the members that it wrote.",
     {
       file: "redis/values/indexed-text.ts",
-      find: "next.#hashes[index] = next.#hashAt(index);",
-      replace: "next.#hashes[index] = 0;",
+      find: "this.#hashes[index] = this.#hashAt(index);",
+      replace: "this.#hashes[index] = 0;",
     },
   ),
   bug("index-misses-shift", "The index of the next version keeps the offsets of the last.", {

@@ -166,6 +166,24 @@ test.each([
   expect(names).toEqual(expected);
 });
 
+test("a rate limiter's step indexes its long window once, and decodes little of it", () => {
+  let stored = storedAs("zset", new Map(addresses(9000).map((name, at) => [name, at])));
+  const work = watchWork();
+  for (const now of [9000, 9002, 9004]) {
+    const commands = [
+      ["ZREMRANGEBYSCORE", "k", "-inf", `(${now - 8998}`],
+      ["ZADD", "k", `${now}`, `${now}`],
+      ["ZCARD", "k"],
+      ["EXPIRE", "k", "60"],
+    ];
+    const { change, result } = runCall({ key: "k", commands, others: [] }, stored, SETTING);
+    expect(decodeOutcome(result).replies).toEqual([2, 1, 8999 - (now - 9000) / 2, 1]);
+    stored = change;
+  }
+  expect(work().indexed).toBe(1);
+  expect(work().coded).toBeLessThan(2000);
+});
+
 test("random members of a cached set are picked without listing it again", () => {
   const { client } = startWith({ strong: true }, 1);
   const members = addresses(500);

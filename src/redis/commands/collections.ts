@@ -3,7 +3,7 @@ import type { Prng } from "../../base/prng.ts";
 import { type Command, MANY, reads, writes } from "./command.ts";
 import { matcherOf } from "../glob.ts";
 import { CommandError, type Reply, Rows, Score } from "../reply.ts";
-import { namesOf } from "../values/member-names.ts";
+import { namesOf, wholeCountOf } from "../values/member-names.ts";
 import type { ValueOf } from "../values/typed-value.ts";
 import type { Room } from "../limits/room.ts";
 import { SYNTAX_ERROR, type Words } from "../words.ts";
@@ -19,7 +19,10 @@ const PICK_WORK = 4;
 const CURSOR = /^(?:[+-]?\d{1,20})?$/;
 
 export function counts(name: string, kind: Kind): Command {
-  return reads(name, 1, 1, (room, words) => room.value(words.text(0), kind)?.items.size ?? 0);
+  return reads(name, 1, 1, (room, words) => {
+    const value = room.value(words.text(0), kind);
+    return value === undefined ? 0 : wholeCountOf(value.items);
+  });
 }
 
 export function removes(name: string, kind: Kind): Command {

@@ -11,6 +11,8 @@ import type { Entry } from "../limits/room.ts";
 import { CommandError } from "../reply.ts";
 import { EditedList } from "./edited-list.ts";
 import { IndexedText, type Piece } from "./indexed-text.ts";
+import { noteWholeCount } from "./member-names.ts";
+import { type ScoreTest, endOf } from "./sorted-set.ts";
 import { type StoredEntry, entryOf } from "./stored-entry.ts";
 import { type ValueOf, jsonStringOf, kindOf, memberTexts } from "./typed-value.ts";
 
@@ -20,6 +22,7 @@ const STORED_BYTES_MIN = 1024;
 const NAMES_MAX = 4096;
 
 export type Commands = Call["commands"];
+type Names = ReadonlySet<string>;
 type NamesOf = (words: readonly string[]) => readonly string[];
 const none: NamesOf = () => [];
 const all: NamesOf = (words) => words;
@@ -31,8 +34,10 @@ const each = (commands: string, namesOf: NamesOf): [string, NamesOf][] =>
   commands.split(" ").map((command) => [command, namesOf]);
 
 const SORTED_POPS = ["ZPOPMIN", "ZPOPMAX"];
+const REMOVALS_BY_SCORE = ["ZREMRANGEBYSCORE"];
+const COUNTS = ["HLEN", "SCARD", "ZCARD"];
 
-/** The commands that see only the members that they name after the key, those at the ends, or at some indexes. */
+/** The commands that see only the members that they name after the key, or the items at some indexes. */
 const NAMES_OF = new Map<string, NamesOf>([
   ...each("HGET HEXISTS HSTRLEN HSETNX HINCRBY HINCRBYFLOAT SISMEMBER ZSCORE", first),
   ...each("HMGET HDEL SADD SREM SMISMEMBER ZREM ZMSCORE", all),
@@ -41,7 +46,11 @@ const NAMES_OF = new Map<string, NamesOf>([
   ...each("ZINCRBY", last),
   ...each("LPUSH LPUSHX RPUSH RPUSHX LPOP RPOP LTRIM LSET LLEN LINDEX LRANGE", none),
   ...each("EXPIRE PEXPIRE", none),
-  ...each(SORTED_POPS.join(" "), none),
+]);
+/** With the commands that take a pass over the index. That is little beside a write, which copies the whole text. */
+const NAMES_IN_WRITES = new Map<string, NamesOf>([
+  ...NAMES_OF,
+  ...each([...SORTED_POPS, ...REMOVALS_BY_SCORE, ...COUNTS].join(" "), none),
 ]);
 
 /** The last text of each key. It is compared before it is used, so one cache serves all buckets. */
@@ -59,22 +68,49 @@ export interface Excerpt {
 export function excerptFor(call: Call, stored: StoredEntry | undefined): Excerpt | undefined {
   if (stored === undefined || stored.bytes.length < STORED_BYTES_MIN) return undefined;
   const kind = kindOf(stored.contentType);
-  const names = kind === "string" ? undefined : namesIn(call.commands);
+  const names = kind === "string" ? undefined : namesInWrite(call.commands);
   if (kind === "string" || names === undefined) return undefined;
   const kept = INDEXED.get(call.key);
   const isKept = kept?.kind === kind && kept.isOf(stored.bytes);
   const indexed = isKept ? kept : IndexedText.of(kind, stored.bytes);
   if (indexed === undefined) return undefined;
-  const popCount = kind === "zset" ? popCountOf(call.commands) : 0;
-  const seen = popCount === 0 ? names : withEnds(indexed, names, popCount);
-  return seen && excerptOf(keep(call.key, indexed), stored, seen);
+  const commands = call.commands.flatMap(commandsIn);
+  const isCounted = kind !== "list" && among(commands, COUNTS).length > 0;
+  if (isCounted && indexed.hasRepeats) return undefined;
+  const seen = kind === "zset" ? withReached(indexed, names, commands) : names;
+  const excerpt = seen && excerptOf(keep(call.key, indexed), stored, seen);
+  if (excerpt !== undefined && isCounted) noteWholeCount(excerpt.entry.value, indexed.memberCount);
+  return excerpt;
+}
+
+function among(commands: Commands, wanted: readonly string[]): Commands {
+  return commands.filter(([name = ""]) => wanted.includes(name.toUpperCase()));
+}
+
+/** Adds the members of a sorted set that removals by score and pops can reach. */
+function withReached(indexed: IndexedText, names: Names, commands: Commands): Names | undefined {
+  const [low, high] = removedSpanOf(commands);
+  const isInSpan: ScoreTest = (score) => score >= low && score <= high;
+  const seen = low > high ? names : withScored(indexed, names, isInSpan);
+  const popCount = popCountOf(commands);
+  return seen === undefined || popCount === 0 ? seen : withEnds(indexed, seen, popCount);
+}
+
+/** One span around all ranges, so that a pipeline takes one pass. A bound that the command will refuse adds nothing. */
+function removedSpanOf(commands: Commands): [low: number, high: number] {
+  let [low, high] = [Infinity, -Infinity];
+  for (const [, , least = "", most = ""] of among(commands, REMOVALS_BY_SCORE)) {
+    low = Math.min(low, endOf(least) ?? low);
+    high = Math.max(high, endOf(most) ?? high);
+  }
+  return [low, high];
 }
 
 /** At most so many members are popped. A count that the command will refuse may give any number. */
 function popCountOf(commands: Commands): number {
   let sum = 0;
-  for (const [name = "", , count = "1"] of commands.flatMap(commandsIn))
-    if (SORTED_POPS.includes(name.toUpperCase())) sum += Math.abs(Math.trunc(Number(count))) || 0;
+  for (const [, , count = "1"] of among(commands, SORTED_POPS))
+    sum += Math.abs(Math.trunc(Number(count))) || 0;
   return sum;
 }
 
@@ -82,22 +118,22 @@ function popCountOf(commands: Commands): number {
  * Adds the members of a sorted set that pops can reach. Each end gets more members than the call can take or move, so
  * one of them always stays before all that are left out.
  */
-function withEnds(
-  indexed: IndexedText,
-  names: ReadonlySet<string>,
-  popCount: number,
-): ReadonlySet<string> | undefined {
+function withEnds(indexed: IndexedText, names: Names, popCount: number): Names | undefined {
   const [depth, length] = [popCount + names.size, indexed.memberCount];
   if (depth >= Math.min(length, NAMES_MAX)) return undefined;
-  const scores = new Float64Array(length).map((_, index) => indexed.scoreAt(index));
-  const ordered = scores.toSorted();
+  const ordered = indexed.scores.toSorted();
   const [low, high] = [ordered[depth]!, ordered[length - 1 - depth]!];
-  const ends = new Set<string>();
-  for (let index = 0; index < length; index++)
-    if (scores[index]! <= low || scores[index]! >= high)
-      if (ends.add(indexed.nameAt(index)).size > NAMES_MAX) return undefined;
+  return withScored(indexed, names, (score) => score <= low || score >= high);
+}
+
+function withScored(indexed: IndexedText, names: Names, isWanted: ScoreTest): Names | undefined {
+  const { scores } = indexed;
+  const found = new Set<string>();
+  for (let index = 0; index < scores.length; index++)
+    if (isWanted(scores[index]!) && found.add(indexed.nameAt(index)).size > NAMES_MAX)
+      return undefined;
   // Of a name that the text has twice, only the last score counts.
-  return indexed.indexesOf(ends).length > ends.size ? undefined : ends.union(names);
+  return indexed.indexesOf(found).length > found.size ? undefined : found.union(names);
 }
 
 /** The entry to store after a call. `undefined` if the call has removed the collection, and then made another one. */
@@ -115,15 +151,19 @@ function keep(key: string, indexed: IndexedText): IndexedText {
 }
 
 /** The members that these commands can see, or `undefined` if they need the whole collection. */
-export function namesIn(commands: Commands): ReadonlySet<string> | undefined {
+export function namesIn(commands: Commands, known = NAMES_OF): Names | undefined {
   const names = new Set<string>();
   for (const words of commands.flatMap(commandsIn)) {
-    const namesOf = NAMES_OF.get(words[0]?.toUpperCase() ?? "");
+    const namesOf = known.get(words[0]?.toUpperCase() ?? "");
     if (namesOf === undefined) return undefined;
     for (const name of namesOf(words.slice(2)))
       if (names.add(name).size > NAMES_MAX) return undefined;
   }
   return names;
+}
+
+export function namesInWrite(commands: Commands): Names | undefined {
+  return namesIn(commands, NAMES_IN_WRITES);
 }
 
 function commandsIn(words: readonly string[]): Commands {
@@ -135,7 +175,7 @@ function commandsIn(words: readonly string[]): Commands {
 export function excerptOf(
   indexed: IndexedText,
   stored: StoredEntry,
-  names: ReadonlySet<string>,
+  names: Names,
 ): Excerpt | undefined {
   if (indexed.kind === "list") return excerptOfList(indexed, stored);
   const indexes = indexed.indexesOf(names);

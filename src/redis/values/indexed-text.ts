@@ -49,6 +49,9 @@ export class IndexedText {
   readonly #starts: Int32Array;
   /** Of each name; `undefined` until the first search. */
   #hashes: Uint16Array | undefined = undefined;
+  /** Of a sorted set; `undefined` until the first search. */
+  #scores: Float64Array | undefined = undefined;
+  #hasRepeats: boolean | undefined = undefined;
 
   private constructor(kind: CollectionKind, json: Uint8Array, starts: Int32Array) {
     this.kind = kind;
@@ -70,7 +73,20 @@ export class IndexedText {
 
   /** An upper bound of its memory. */
   get bytes(): number {
-    return this.json.length + 6 * this.#starts.length;
+    return this.json.length + (this.kind === "zset" ? 14 : 6) * this.#starts.length;
+  }
+
+  /** Text that was written by hand may have a name twice. */
+  get hasRepeats(): boolean {
+    if (this.#hasRepeats !== undefined) return this.#hasRepeats;
+    const names = new Set<string>();
+    for (let index = 0; index < this.memberCount; index++) names.add(this.nameAt(index));
+    return (this.#hasRepeats = names.size < this.memberCount);
+  }
+
+  /** Of a sorted set, by index. */
+  get scores(): Float64Array {
+    return (this.#scores ??= new Float64Array(this.memberCount).map((_, at) => this.#scoreAt(at)));
   }
 
   isOf(json: Uint8Array): boolean {
@@ -91,8 +107,8 @@ export class IndexedText {
     return byteText(json, start, at);
   }
 
-  /** Of a sorted set. A score has no colon, and only an infinite one has quotes. */
-  scoreAt(index: number): number {
+  /** A score has no colon, and only an infinite one has quotes. */
+  #scoreAt(index: number): number {
     const end = this.#starts[index + 1]! - 1;
     const start = this.json.lastIndexOf(COLON, end) + 1;
     if (this.json[start] !== QUOTE) return Number(byteText(this.json, start, end));
@@ -103,7 +119,7 @@ export class IndexedText {
     return this.json.subarray(this.#starts[from], this.#starts[to]! - 1);
   }
 
-  /** In ascending order, from one pass over the hashes. Text that was written by hand may have a name twice. */
+  /** In ascending order, from one pass over the hashes. */
   indexesOf(names: ReadonlySet<string>): number[] {
     const hashes = (this.#hashes ??= this.#allHashes());
     const isWanted = new Uint8Array(1 << HASH_BITS);
@@ -151,7 +167,7 @@ export class IndexedText {
     return json;
   }
 
-  /** The collection that consists of these pieces, which have at least one member. */
+  /** The collection of these pieces, which have at least one member. Except in a list, they add no repeat. */
   rearranged(given: readonly Piece[]): IndexedText {
     const pieces = given.filter((piece) => countOf(piece) > 0);
     const texts = pieces.map((piece) =>
@@ -160,16 +176,23 @@ export class IndexedText {
     const count = pieces.reduce((sum, piece) => sum + countOf(piece), 0);
     const next = new IndexedText(this.kind, this.#enclosed(texts), new Int32Array(count + 1));
     next.#hashes = this.#hashes && new Uint16Array(count);
+    next.#scores = this.#scores && new Float64Array(count);
+    if (this.#hasRepeats === false) next.#hasRepeats = false;
     let [index, start] = [0, 1];
     for (const [at, piece] of pieces.entries()) {
       next.#starts[index] = start;
-      if (typeof piece !== "string") next.#copyIndex(this, piece, index);
-      else if (next.#hashes !== undefined) next.#hashes[index] = next.#hashAt(index);
+      next.#starts[index + countOf(piece)] = start += texts[at]!.length + 1;
+      if (typeof piece === "string") next.#addToIndex(index);
+      else next.#copyIndex(this, piece, index);
       index += countOf(piece);
-      start += texts[at]!.length + 1;
     }
-    next.#starts[count] = start;
     return next;
+  }
+
+  /** @param index of a member whose start and end are set */
+  #addToIndex(index: number): void {
+    if (this.#hashes !== undefined) this.#hashes[index] = this.#hashAt(index);
+    if (this.#scores !== undefined) this.#scores[index] = this.#scoreAt(index);
   }
 
   /** @param index of the run's first member here, whose offset is set */
@@ -179,6 +202,7 @@ export class IndexedText {
     if (shift === 0) starts.set(old.subarray(from, to), index);
     else for (let at = from; at < to; at++) starts[index + at - from] = old[at]! + shift;
     if (source.#hashes !== undefined) this.#hashes?.set(source.#hashes.subarray(from, to), index);
+    if (source.#scores !== undefined) this.#scores?.set(source.#scores.subarray(from, to), index);
   }
 
   /** `undefined` unless `after` has the same names in the same order, and then perhaps further ones. */

@@ -41,8 +41,8 @@ export function withScores(scores: Map<string, number>, changed: Scores): Map<st
 
 const isBefore = (a: Scored, b: Scored): boolean => (a[1] === b[1] ? a[0] < b[0] : a[1] < b[1]);
 
-function sorted(scores: Scores): Scored[] {
-  return [...scores].sort((a, b) => (isBefore(a, b) ? -1 : 1));
+function sorted(items: Iterable<Scored>): Scored[] {
+  return [...items].sort((a, b) => (isBefore(a, b) ? -1 : 1));
 }
 
 /** The index of an item of `ordered`, by binary search. */
@@ -87,16 +87,18 @@ export function between(
   start: string,
   stop: string,
 ): Scored[] {
-  let items = inOrder(scores);
-  let [from, to] = [0, 0];
   const [least, most] = isReversed ? [stop, start] : [start, stop];
+  const isNarrowed = kind === "score" && !KEPT_ORDERS.has(scores);
+  let items = isNarrowed ? sortedWithin(scores, scoreRange(least, most)) : inOrder(scores);
+  let [from, to] = [0, 0];
   if (kind === "rank") {
     [from, to] = rangeOf(Number(integerOf(start)), Number(integerOf(stop)), items.length) ?? [0, 0];
     if (isReversed) [from, to] = [items.length - to, items.length - from];
   } else if (kind === "score") {
     const isAbove = scoreBound(least, -1);
-    from = countLeading(items, (item) => !isAbove(item));
-    to = countLeading(items, scoreBound(most, 1));
+    const isBelow = scoreBound(most, 1);
+    from = countLeading(items, ([, score]) => !isAbove(score));
+    to = countLeading(items, ([, score]) => isBelow(score));
   } else {
     // Only the members of one score are in the order of their bytes.
     const [isAbove, isBelow] = [lexBound(least, -1), lexBound(most, 1)];
@@ -110,13 +112,31 @@ export function between(
 }
 
 type Bound = (item: Scored) => boolean;
+export type ScoreTest = (score: number) => boolean;
+
+function scoreRange(least: string, most: string): ScoreTest {
+  const [isAbove, isBelow] = [scoreBound(least, -1), scoreBound(most, 1)];
+  return (score) => isAbove(score) && isBelow(score);
+}
+
+/** For a set whose order is not kept, so that only the members in the range are sorted. */
+function sortedWithin(scores: Scores, isWithin: ScoreTest): Scored[] {
+  const found: Scored[] = [];
+  scores.forEach((score, member) => isWithin(score) && found.push([member, score]));
+  return sorted(found);
+}
+
+/** The score at which a range ends, whether it is included or not. */
+export function endOf(bound: string): number | undefined {
+  return scoreOf(bound.startsWith("(") ? bound.slice(1) : bound);
+}
 
 /** `5`, `(5` to exclude 5, `-inf`, `+inf`. @param side -1 for the lower end, 1 for the upper one */
-function scoreBound(text: string, side: -1 | 1): Bound {
+function scoreBound(text: string, side: -1 | 1): ScoreTest {
   const isOpen = text.startsWith("(");
-  const end = scoreOf(isOpen ? text.slice(1) : text);
+  const end = endOf(text);
   if (end === undefined) throw new CommandError("ERR min or max is not a float");
-  return ([, score]) => (score === end ? !isOpen : score < end === side > 0);
+  return (score) => (score === end ? !isOpen : score < end === side > 0);
 }
 
 /** `[text`, `(text` to exclude it, `-` and `+` for the open ends. */
