@@ -100,10 +100,13 @@ export function shownParts(parts: readonly PlacedPart[]): readonly PlacedPart[] 
   const newest = newestOf(parts);
   if (newest === undefined) return parts;
   const isWhole = newest.part.field === WHOLE_KEY;
+  const isOfShownShape = ({ part }: PlacedPart): boolean => (part.field === WHOLE_KEY) === isWhole;
+  const isLikeNewest = (placed: PlacedPart): boolean =>
+    placed.part.type === newest.part.type && isOfShownShape(placed);
+  if (parts.every(isLikeNewest)) return parts;
   const newestOfField = new Map<string, PlacedPart>();
-  for (const placed of parts) {
+  for (const placed of parts.filter(isOfShownShape)) {
     const { field } = placed.part;
-    if ((field === WHOLE_KEY) !== isWhole) continue;
     const before = newestOfField.get(field);
     if (before === undefined || compareLww(placed, before) > 0) newestOfField.set(field, placed);
   }
@@ -158,7 +161,7 @@ function textOf({ part }: PlacedPart): string {
 
 export function countOf(parts: readonly PlacedPart[], settled: SettledTotals): number {
   let sum = 0;
-  const initial = newestOf(parts.filter(isInitial));
+  const initial = parts.some(isInitial) ? newestOf(parts.filter(isInitial)) : undefined;
   for (const placed of parts) {
     const { actor, part } = placed;
     if (part.type !== "count" || (isInitial(placed) && placed !== initial)) continue;

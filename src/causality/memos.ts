@@ -31,7 +31,7 @@ export class SettledTotals {
   /** The removed amount of the part of `actor`, in the form in which the part itself stores it. */
   of(actor: Actor, part: CountPart): Pick<CountPart, "settledTo" | "settled"> {
     const { field, since, settledTo, settled } = part;
-    const seen = this.#newest.get(actor + field);
+    const seen = this.#newest.size === 0 ? undefined : this.#newest.get(actor + field);
     return seen === undefined || seen.counter < since || seen.counter <= settledTo
       ? { settledTo, settled }
       : { settledTo: seen.counter, settled: seen.amount };

@@ -104,14 +104,14 @@ export function expectPart(bytes: Uint8Array): void {
 export function decodePart(bytes: Uint8Array): Part {
   const reader = new ByteReader(bytes);
   const type = TYPES[reader.u8()] ?? "";
-  const field = readText(reader.view());
+  const field = readText(reader, reader.varint());
   if (type === "" || (type === "latest" && field === WHOLE_KEY)) throw damaged("its type");
   if (type === "list") {
     reader.expectEnd();
     return { type: "member", field, json: LIST_MARK };
   }
   if (type !== "count") {
-    const json = readText(reader.raw(reader.remaining));
+    const json = readText(reader, reader.remaining);
     if (json === "") throw damaged("a text");
     return { type, field, json };
   }
@@ -151,7 +151,7 @@ export function decodeMemo(bytes: Uint8Array): Memo {
     const name = reader.view();
     if (before !== undefined && compareBytes(before, name) >= 0) throw damaged("order of fields");
     before = name;
-    memo.push({ field: readText(name), at: reader.varint(), counts: readCounts(reader) });
+    memo.push({ field: textOf(name), at: reader.varint(), counts: readCounts(reader) });
   }
   reader.expectEnd();
   return memo;
@@ -182,8 +182,23 @@ function readWhole(reader: ByteReader): number {
   return sign === 1 ? -magnitude : magnitude;
 }
 
-function readText(bytes: Uint8Array): string {
-  const text = bytes.length === 0 ? "" : utf8Text(bytes);
+/** An array of character codes for each length of a short text. */
+const CODES = Array.from({ length: 48 }, (_, length) => new Array<number>(length).fill(0));
+
+/** A map has thousands of short texts, and a view and a decoder call for each would cost more than all the rest. */
+function readText(reader: ByteReader, length: number): string {
+  const { bytes, offset } = reader;
+  const codes = length <= reader.remaining ? CODES[length] : undefined;
+  if (codes === undefined) return textOf(reader.raw(length));
+  let bits = 0;
+  for (let at = 0; at < length; at++) bits |= codes[at] = bytes[offset + at]!;
+  if (bits >= 0x80) return textOf(reader.raw(length));
+  reader.offset += length;
+  return String.fromCharCode.apply(undefined, codes);
+}
+
+function textOf(bytes: Uint8Array): string {
+  const text = utf8Text(bytes);
   if (text === undefined) throw damaged("text that is not UTF-8");
   return text;
 }

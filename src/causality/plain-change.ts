@@ -11,6 +11,8 @@ import { WHOLE_KEY } from "./parts.ts";
 
 type Fields = Record<string, unknown>;
 
+const AS_ASSIGNED = { writable: true, enumerable: true, configurable: true } as const;
+
 /** A number that `JSON.stringify` writes as it was read. */
 interface RawNumber {
   readonly rawJSON: string;
@@ -39,8 +41,12 @@ export function changedJson(
 }
 
 function parsed(bytes: Uint8Array): unknown {
+  const text = utf8Text(bytes) ?? "";
   try {
-    return SOURCE_JSON.parse(utf8Text(bytes) ?? "", (_name, value, { source = "" }) =>
+    // A reviver is many times slower, and a text that survives a round trip has no number that needs it.
+    const json: unknown = JSON.parse(text);
+    if (JSON.stringify(json) === text) return json;
+    return SOURCE_JSON.parse(text, (_name, value, { source = "" }) =>
       typeof value === "number" && String(value) !== source ? SOURCE_JSON.rawJSON(source) : value,
     );
   } catch {
@@ -59,6 +65,7 @@ function fieldsOf(json: unknown, { field, word }: ChangeStep): Fields {
   throw unfit(`"${word}" is about field "${field}", and the key holds no object`);
 }
 
+/** Changes `whole` in place. */
 function withField(whole: unknown, step: ChangeStep): unknown {
   const { field } = step;
   const fields: Fields = whole === undefined ? {} : fieldsOf(whole, step);
@@ -67,9 +74,9 @@ function withField(whole: unknown, step: ChangeStep): unknown {
   // An object that was already empty stays if the step removes nothing.
   if (value === own) return whole;
   // An assignment would be wrong for a field called `__proto__`.
-  if (value !== undefined) return Object.fromEntries([...Object.entries(fields), [field, value]]);
-  const { [field]: _before, ...others } = fields;
-  return Object.keys(others).length === 0 ? undefined : others;
+  if (value !== undefined) return Object.defineProperty(fields, field, { value, ...AS_ASSIGNED });
+  delete fields[field];
+  return Object.keys(fields).length === 0 ? undefined : fields;
 }
 
 function changed(value: unknown, step: ChangeStep): unknown {
@@ -88,9 +95,10 @@ function changed(value: unknown, step: ChangeStep): unknown {
     case "remove": {
       if (value !== undefined && !Array.isArray(value)) throw unfit("it is no list of members");
       const members = (value ?? []) as readonly unknown[];
-      const others = members.filter((member) => JSON.stringify(plain(member)) !== step.json);
+      const named: unknown = JSON.parse(step.json); // no list and no object (`change.ts`)
+      const others = members.filter((member) => plain(member) !== named);
       const isThere = others.length < members.length;
-      if (step.word === "add") return isThere ? value : [...members, JSON.parse(step.json)];
+      if (step.word === "add") return isThere ? value : [...members, named];
       if (!isThere) return value;
       return others.length === 0 ? undefined : others;
     }

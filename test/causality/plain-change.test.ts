@@ -16,6 +16,15 @@ test.each([
   ["an empty object has no such field", `{}`, `{"delete":["a"]}`, `{}`],
   ["an empty list has no such member", `[]`, `{"remove":["x"]}`, `[]`],
   ["an empty field has no such member", `{"a":[]}`, `{"remove":{"a":["x"]}}`, `{"a":[]}`],
+  ["a field keeps its place", `{"a":1,"b":2}`, `{"increment":{"a":1}}`, `{"a":2,"b":2}`],
+  [
+    "another number keeps its digits",
+    `{"a":1.0,"b":-0}`,
+    `{"set":{"c":1}}`,
+    `{"a":1.0,"b":-0,"c":1}`,
+  ],
+  ["a member is found by its value", `[1.0,"1",-0,null]`, `{"remove":[1,0,null]}`, `["1"]`],
+  ["a field is no prototype", `{}`, `{"set":{"__proto__":{"a":1}}}`, `{"__proto__":{"a":1}}`],
   ["a field goes and is made anew", `{"a":5}`, `{"delete":["a"],"increment":{"a":2}}`, `{"a":2}`],
 ])("%s", (_what, before, change, after) => {
   expect(changed(before, change)).toBe(after);
