@@ -24,6 +24,8 @@ const COLLECT_SHARE = 1 / 16;
 const WRITE_BYTES = 5 * 1024 * 1024;
 /** A shortage is reported after this many checks in a row, so that a burst of requests is none. */
 const LASTING_CHECKS = 3;
+/** More than a process can take from the kernel, which clears each page: that would be 32 GiB a second. */
+const GROWTH_BYTES_PER_MS_MAX = 32 * 1024 * 1024;
 
 /** The memory for all processes: the limit of the control group, or the machine's memory. */
 export function machineMemory(): number {
@@ -39,6 +41,9 @@ export class MemoryGuard {
   /** When garbage was collected for a body last, and the memory held then. */
   #collectedMs = -Infinity;
   #collectedBytes = 0;
+  /** When a request last had the memory measured, and the result. */
+  #measuredMs = -Infinity;
+  #measuredBytes = 0;
   /** When a request last asked for relief, ahead of the next check. */
   #earlyCheckMs = -Infinity;
   #shortChecks = 0;
@@ -76,11 +81,17 @@ export class MemoryGuard {
     GarbageCollector.start().noteCarried(bytes);
   }
 
+  /** A measurement costs as much as a whole read, so it is left out until the room could have been used up. */
   hasRoomFor(bytes: number): boolean {
     const mostBytes = this.limitBytes * SHARE - bytes;
-    const heldBytes = unmappedBytes() ?? 0;
+    const nowMs = performance.now();
+    const grownBytesMax = (nowMs - this.#measuredMs) * GROWTH_BYTES_PER_MS_MAX;
+    if (this.#measuredBytes + grownBytesMax <= mostBytes) return true;
+    const heldBytes = unmappedBytes();
+    if (heldBytes === undefined) return mostBytes >= 0;
+    [this.#measuredMs, this.#measuredBytes] = [nowMs, heldBytes];
     if (heldBytes <= mostBytes) return true;
-    const isLate = performance.now() - this.#collectedMs >= COLLECT_AGAIN_MS;
+    const isLate = nowMs - this.#collectedMs >= COLLECT_AGAIN_MS;
     // The bodies of refused requests are garbage, too, and may come by the hundred.
     const hasGrown = heldBytes - this.#collectedBytes >= this.limitBytes * COLLECT_SHARE;
     if (!isLate && !hasGrown) return false;

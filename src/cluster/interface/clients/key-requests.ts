@@ -67,8 +67,8 @@ export class KeyRequests {
     this.#protocols = parts.protocols;
     this.#parts = parts;
     this.#chunks = new ChunkReads(node);
-    this.#largeReads = new LargeReads(node, (bucketName, key, request) =>
-      this.#readAt(this.#placeForRead(bucketName, key, request), key, request),
+    this.#largeReads = new LargeReads(node, (bucketName, key, request, place) =>
+      this.#readAt(place ?? this.#placeForRead(bucketName, key, request), key, request),
     );
     this.touches = new Touches(node, this);
     this.#imports = new KeyImport(parts, backups);

@@ -12,8 +12,8 @@ import { SMALL_VALUE_BYTES_MAX, heldBytesOf } from "../../local/replica/value-si
 
 type NodeParts = NodeWith<"clock" | "ports" | "store" | "data">;
 type Reading = ReadResult | Promise<ReadResult>;
-/** Admits the read again, because it may have waited. */
-type ReadNow = (bucket: string, key: Uint8Array, request: ReadRequest) => Reading;
+/** Without a place it admits the read again, as it must after a wait. */
+type ReadNow = (bucket: string, key: Uint8Array, request: ReadRequest, place?: KeyPlace) => Reading;
 
 /** The record, the response, and the part of it that waits for the socket. */
 const COPIES = 3;
@@ -44,10 +44,10 @@ export class LargeReads {
     if (bytes === 0) return undefined;
     const { clock, data } = this.#node;
     const read = { bucket: place.bucket.name, key, request, startedMs: clock.monoMs() };
-    if (bytes !== "unknown") return this.#within(read, needOf(bytes, request));
+    if (bytes !== "unknown") return this.#within(read, needOf(bytes, request), place);
     const expectedBytes = data.answers.sizes.expectedIn(read.bucket);
-    const reading = this.#within(read, { bytes: COPIES * expectedBytes, isGuarded: false });
-    return this.#keptIfRoom(read, reading);
+    const need = { bytes: COPIES * expectedBytes, isGuarded: false };
+    return this.#keptIfRoom(read, this.#within(read, need, place));
   }
 
   #keptIfRoom(read: LargeRead, reading: Reading): Reading {
@@ -59,25 +59,30 @@ export class LargeReads {
     return !need.isGuarded || this.#memory.tryPass(need) ? reading : this.#within(read, need);
   }
 
-  #within(read: LargeRead, need: Need): Reading {
+  /** @param place of a read that has not waited since it was admitted */
+  #within(read: LargeRead, need: Need, place?: KeyPlace): Reading {
     const deadlineMs = read.startedMs + WAITING_SHARE * read.request.timeoutMs;
     const waiting = this.#memory.take(read.bucket, need, deadlineMs);
-    if (waiting === undefined) return this.#holding(read, need);
+    if (waiting === undefined) return this.#holding(read, need, place);
     return waiting.then(() => this.#holding(read, need));
   }
 
-  #holding({ bucket, key, request, startedMs }: LargeRead, need: Need): Reading {
-    const waitedMs = Math.floor(this.#node.clock.monoMs() - startedMs);
-    const timeoutMs = Math.max(1, request.timeoutMs - waitedMs);
+  #holding(read: LargeRead, need: Need, place?: KeyPlace): Reading {
+    const request = place === undefined ? this.#withTimeLeft(read) : read.request;
     let reading: Reading | undefined;
     try {
-      reading = this.#readNow(bucket, key, { ...request, timeoutMs });
+      reading = this.#readNow(read.bucket, read.key, request, place);
       return reading instanceof Promise
         ? reading.finally(() => this.#memory.release(need))
         : reading;
     } finally {
       if (!(reading instanceof Promise)) this.#memory.release(need);
     }
+  }
+
+  #withTimeLeft({ request, startedMs }: LargeRead): ReadRequest {
+    const waitedMs = Math.floor(this.#node.clock.monoMs() - startedMs);
+    return { ...request, timeoutMs: Math.max(1, request.timeoutMs - waitedMs) };
   }
 }
 
