@@ -14,6 +14,7 @@ const SUITES: Readonly<Record<string, () => Promise<{ suite: Suite }>>> = {
   ycsb: () => import("./suites/ycsb.ts"),
   families: () => import("./suites/families.ts"),
   documents: () => import("./suites/documents.ts"),
+  prefixes: () => import("./suites/prefixes.ts"),
 };
 
 /** These are programs of their own. */

@@ -124,7 +124,7 @@ export const SETTINGS = {
     "The port for Redis clients (RESP), usually 6379. It uses the host, tokens and certificate of listen. 0 turns " +
     "it off."),
   http2: setting("node", toggle(), false,
-    "Serves HTTP/2 beside HTTP/1.1 to clients: by ALPN with TLS, and by prior knowledge without. Small requests " +
+    "Serves HTTP/2 beside HTTP/1.1 to clients: by ALPN with TLS, and by prior knowledge without. Small reads " +
     "get faster. A response that its client does not read then stays in memory while the connection is in use, a " +
     "draining node cannot send a connection away, and large uploads from far away are slower."),
   redisFailover: setting("node", toggle(), false,

@@ -30,7 +30,7 @@ export const BUCKETS = {
 type BucketName = keyof typeof BUCKETS;
 type Size = keyof typeof FIELD_COUNTS;
 
-const FIELD_COUNTS = { small: 7, large: 950 } as const;
+const FIELD_COUNTS = { small: 11, large: 880 } as const;
 const SIZES = ["small", "large"] as const;
 const BATCH_KEYS = 40;
 const JSON_BODY = { "Content-Type": "application/json" };
@@ -119,6 +119,7 @@ function collectionRows(size: Size): HttpRow[] {
   const oneMore = { increment: { [name]: 1 } };
   return [
     ...patchRows("set", "plain", size, { add: members }, { add: [name] }),
+    ...patchRows("set", "strong", size, { add: members }, { add: [name] }),
     ...patchRows("cart", "plain", size, counts, oneMore),
     ...patchRows("cart", "strong", size, counts, oneMore),
     ...patchRows("map", "plain", size, { set: VALUES[size] }, { set: { [name]: "new" } }),

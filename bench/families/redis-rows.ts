@@ -16,7 +16,7 @@ interface Family {
   readonly writes: readonly string[];
 }
 
-const SIZES = { small: 12, large: 7000 } as const;
+const SIZES = { small: 20, large: 5200 } as const;
 
 const FAMILIES: Readonly<Record<string, Family>> = {
   string: {
@@ -53,6 +53,7 @@ const FAMILIES: Readonly<Record<string, Family>> = {
     writes: [
       ...["ZINCRBY K 1 M", "ZADD K -1 new, ZREM K new", "ZADD K -1 new, ZPOPMIN K"],
       "ZADD K -1 new, ZREMRANGEBYSCORE K -inf -1",
+      "ZREMRANGEBYSCORE K -inf -1, ZADD K -1 new, ZCARD K, EXPIRE K 900",
     ],
   },
 };

@@ -1,4 +1,5 @@
 /** One caller with its own connection, to hutch or to etcd. It never retries, and throws the code of an error. */
+import { HutchClient } from "../../src/client/index.ts";
 import type { Target } from "../../src/load/lane.ts";
 import { type EtcdClient, etcdClient } from "../support/etcd-client.ts";
 import { HttpConnection } from "./http-connection.ts";
@@ -35,11 +36,19 @@ export const JSON_BODY = "Content-Type: application/json\r\n";
 export class HutchCaller implements StoreCaller {
   readonly #http: HttpConnection;
   readonly #redisUrl: string;
+  readonly #url: string;
   #redis: Bun.RedisClient | undefined;
+  #client: HutchClient | undefined;
 
   constructor(target: Target, redisPort = 0) {
     this.#http = new HttpConnection(target);
     this.#redisUrl = `redis://${target.hostname}:${redisPort}`;
+    this.#url = `http://${target.hostname}:${target.port}`;
+  }
+
+  /** For the adapters. Unlike the other calls, it retries. */
+  get client(): HutchClient {
+    return (this.#client ??= new HutchClient({ urls: [this.#url] }));
   }
 
   /** Returns the body of a successful response. */

@@ -36,6 +36,9 @@ export function groups(bucket: string, keyCount: number, groupSize: number): Dat
   return { bucket, keyCount, valueBytes: 300, keyOf };
 }
 
+export const groupOf = (data: DataSet, index: number): string =>
+  `${data.keyOf(index).split("/")[0]}/`;
+
 export function collections(kind: CollectionKind, memberCount: number): DataSet {
   const bucket = `${kind}-${memberCount}`;
   const keyOf = (index: number): string => `${bucket}-${index}`;

@@ -4,6 +4,7 @@ import {
   type DataSet,
   anyKey,
   collections,
+  groupOf,
   groups,
   memberOf,
   padded,
@@ -11,6 +12,7 @@ import {
   randomBelow,
   valueOf,
 } from "./data-sets.ts";
+import * as byPrefix from "./prefix-calls.ts";
 import * as wide from "./wide-calls.ts";
 
 export type Call<Caller> = (caller: Caller, data: DataSet) => Promise<void>;
@@ -36,6 +38,7 @@ const VALUES_100KB = plain("values-100kb", 1000, 100_000);
 const DEEP = plain("deep", 20_000, 100_000);
 const DELETED = { ...plain("deleted", 50_010, 300), survivorCount: 10 };
 const ORDERS = groups("orders", 200_000, 10);
+const DOOMED = groups("doomed", 200_000, 10);
 const GROUPED = groups("orders:grouped", 200_000, 10);
 const ONE_GROUP = groups("history:grouped", 1_000_000, Infinity);
 const LARGE_SET = collections("set", 9000);
@@ -71,8 +74,6 @@ async function expectPage(
     expectThat(value === (range.values ? valueOf(data, index) : undefined), "wrong value");
   });
 }
-
-const groupOf = (data: DataSet, index: number): string => `${data.keyOf(index).split("/")[0]}/`;
 
 function page(limit: number, values = false): Call<StoreCaller> {
   return (caller, data) => {
@@ -146,6 +147,10 @@ export const ROWS: readonly Row[] = [
   row("after-deleted", "list the ten keys after 50,000 deleted ones", DELETED, survivors),
   row("user-ten", "list a user's ten keys with values, among 200,000", ORDERS, tenOfUser()),
   row("user-ten-bare", "the same by a prefix without its separator", ORDERS, tenOfUser(-1)),
+  hutchRow("ten-workers", "list a user's ten keys by Workers KV", ORDERS, byPrefix.workersList),
+  hutchRow("ten-unstorage", "the same by unstorage's getKeys", ORDERS, byPrefix.unstorageKeys),
+  hutchRow("ten-scan", "the same by SCAN MATCH, to its end", ORDERS, byPrefix.scan),
+  hutchRow("ten-delete", "delete a user's ten keys by their prefix", DOOMED, byPrefix.deletion),
   row("group-ten", "list a group's ten keys with values, among 200,000", GROUPED, tenOfUser()),
   row("group-newest", "list the newest 20 of a group of a million keys", ONE_GROUP, newest),
   row("user-get", "get a user's key in an ordinary bucket", ORDERS, get),
