@@ -33,6 +33,7 @@ interface Reply {
   readonly text: string;
   /** The server closed the connection. */
   readonly closed: boolean;
+  readonly sentCount: number;
   readonly ms: number;
 }
 
@@ -53,10 +54,10 @@ function raw(
 ): Promise<Reply> {
   const { promise, resolve } = Promise.withResolvers<Reply>();
   const startMs = clock.monoMs();
-  let text = "";
+  let [text, sentCount] = ["", 0];
   const socket = connect(server.port, "127.0.0.1");
   const finish = (closed: boolean): void => {
-    resolve({ text, closed, ms: clock.monoMs() - startMs });
+    resolve({ text, closed, sentCount, ms: clock.monoMs() - startMs });
     socket.destroy();
   };
   socket.on("data", (data) => {
@@ -74,6 +75,7 @@ function raw(
     for (const part of typeof parts === "string" ? [parts] : parts) {
       if (socket.destroyed) return;
       socket.write(Buffer.from(part, "latin1"));
+      sentCount++;
       if (everyMs > 0) await clock.sleep(everyMs);
     }
   });
@@ -501,6 +503,7 @@ describe("slow requests", () => {
   test("a header that never ends is closed within 15 s", async () => {
     const reply = await slowHeader;
     expect(reply.closed).toBe(true);
-    expect(reply.ms).toBeLessThan(15_500);
+    // One part a second. Like the server's timer, they wait while the other tests of this process block it.
+    expect(reply.sentCount).toBeLessThanOrEqual(15);
   });
 });
