@@ -34,6 +34,22 @@ test.each([
   expect(await outcomeOf(Promise.all(calls.flat()))).toEqual(["ok", 2]);
 });
 
+test.each([
+  [6000, ["ok", 1]],
+  [Infinity, ["unavailable", 3]],
+])("a dead node does not end the wait for a failover that takes %p ms", async (untilMs, wanted) => {
+  const failingOver: Answer = ({ url, atMs }) => {
+    if (url.startsWith("http://a:")) return refuse();
+    return atMs < untilMs ? problem(503, "unavailable", "safe") : ok();
+  };
+  const { world, clientOf, outcomeOf } = setUp(failingOver, Infinity);
+  const client = clientOf({ urls: ["http://a:7001", "http://b:7001", "http://c:7001"] });
+  const early = client.bucket("b").get("k", { timeoutMs: 500 });
+  expect(await outcomeOf(early)).toEqual(["unavailable", 0]);
+  world.nowMs = 4800;
+  expect(await outcomeOf(client.bucket("b").get("k"))).toEqual(wanted);
+});
+
 test("in an old outage every client of the process fails at once, and a later outage is young again", async () => {
   let isDown = true;
   const { world, clientOf, outcomeOf } = setUp(() => (isDown ? refuse() : ok()), Infinity);

@@ -172,6 +172,12 @@ export const CLIENT: readonly PlantedBug[] = [
     ["sidecar/forwarding", "isNeverResent: true,", ""],
   ),
   bugOfTest(
+    "dead-node-ends-failover",
+    "A call that waits for a failover gives up when it has tried the node that died.",
+    ["client/outages.test.ts", "a dead node does not end the wait"],
+    ["client/transport/retry-policy", " || call.hasLiveNode", ""],
+  ),
+  bugOfTest(
     "batch-hides-caller-that-left",
     "A sidecar keeps a batch open after the caller of a write has left, so a stalled node begins that write later.",
     ["sidecar/batches.test.ts", "has left its batch"],

@@ -67,6 +67,8 @@ export interface CallState extends Readonly<FailureCounts> {
   readonly hasLostBatch: boolean;
   /** A node is up that the call has not tried. */
   readonly hasFreshNode: boolean;
+  /** A node that it has tried is up. A failover is then awaited also after an attempt at the node that has died. */
+  readonly hasLiveNode: boolean;
   /** The age of the youngest outage among the nodes that it has tried. */
   readonly outageMs: number;
   /** The time for which the node of the failed attempt has been down. */
@@ -109,7 +111,8 @@ function countOf(
   const mayWait = call.waitCount < WAITS_MAX;
   if (kind === "no-descriptor" && mayWait) return "wait";
   if (kind === "away" && rules.isPatient === true) {
-    const outageMsMax = hasResponse && !isCostly ? FAILOVER_MS_MAX : OUTAGE_MS_MAX;
+    const mayFailOver = (hasResponse || call.hasLiveNode) && !isCostly;
+    const outageMsMax = mayFailOver ? FAILOVER_MS_MAX : OUTAGE_MS_MAX;
     if (call.outageMs < outageMsMax && mayWait) return "wait";
     // The waits have taken the place of its retries.
     if (call.waitCount > 0 && !call.hasFreshNode) return undefined;

@@ -271,6 +271,7 @@ export class Transport {
       leftMs: running.deadlineMs - clock.spentMs,
       isRepeatable: outgoing?.isRepeatable !== false && !running.request.isOnce,
       hasFreshNode: pool.hasFresh(tried),
+      hasLiveNode: tried.some(({ health }) => health.state === "up"),
       outageMs: outageMsOf(running, nowMs),
       downMs: node.health.downMs(nowMs),
       random: platform.random(),
