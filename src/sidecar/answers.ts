@@ -1,6 +1,7 @@
 /** The responses of nodes on their way to the caller, and those that the sidecar gives itself. */
 import { HutchError } from "../base/errors.ts";
 import { readBytes } from "../client/wire/long-body.ts";
+import { ItemHeaders } from "../client/wire/request-batch.ts";
 import { lateBody } from "../http/exchange/late-body.ts";
 import { RESOURCE_POLICY } from "../http/gate/cors.ts";
 import { problemDocument, problemHeaders, withRedisError } from "../http/text/problem.ts";
@@ -28,9 +29,9 @@ export function answerOf(
   hold?: (bytes: number) => boolean,
 ): NodeAnswer | Promise<NodeAnswer> {
   const { status, headers: given } = response;
-  // The result in a batch is short, and has only a map of its headers.
-  const isItem = given instanceof Map;
-  const headers = isItem ? new Headers([...given]) : given;
+  // The result in a batch is short, and has no real `Headers`.
+  const isItem = given instanceof ItemHeaders;
+  const headers = isItem ? new Headers(given.fields) : given;
   // The node's connections and allowed origins are not those of the sidecar.
   if (headers.has("Connection"))
     for (const name of ["Connection", "Keep-Alive"]) headers.delete(name);

@@ -23,6 +23,8 @@ const RING_AGAIN_MS = 1000;
 /** A learned node that is down for this long is forgotten, until the ring names it as up. */
 const FORGOTTEN_AFTER_MS = 10 * 60_000;
 const READY_MS = 1000;
+/** So many reads in a row prefer the same replica, and can thus share a batch. */
+export const READS_IN_ROW: number = 16;
 
 export interface SidecarPlatform extends Platform {
   /** As `send`, but it neither asks for a content encoding nor undoes one. */
@@ -67,6 +69,7 @@ export class Nodes {
   /** A socket does not tell whether the ports of the nodes have TLS, so it leads to no ring. */
   readonly #ring: RingView | undefined;
   #state: RingState = "unread";
+  #readCount = 0;
 
   constructor(options: NodesOptions) {
     const { urls, platform, ringToken: token } = options;
@@ -103,7 +106,12 @@ export class Nodes {
   /** A node forwards a key that is not UTF-8. */
   ownersOf({ bucket, text }: NamedKey, isWrite: boolean): readonly string[] {
     if (text === undefined || this.layoutVersion === 0) return [];
-    return this.#ring!.ownersOf(bucket, text, isWrite); // it has a layout
+    // It has a layout. The order for a write is that of the ring.
+    const owners = this.#ring!.ownersOf(bucket, text, true);
+    if (isWrite) return owners;
+    const turn = Math.floor(this.#readCount++ / READS_IN_ROW);
+    const first = owners.toSorted()[turn % owners.length]!; // each key has a replica
+    return [first, ...owners.filter((id) => id !== first)];
   }
 
   /** The name of the node to which a request has gone, or else its address; "" if it is forgotten. */

@@ -58,8 +58,8 @@ async function startBusy(tokens: readonly string[] = ["a"]) {
   };
   await call(["GET first"]);
   for (const Authorization of tokens)
-    for (let count = 0; count < 4; count++)
-      for (const line of ["GET busy", "DELETE busy"]) void call([line, { Authorization }]);
+    for (const line of ["GET busy", ...Array<string>(4).fill("DELETE busy")])
+      void call([line, { Authorization }]);
   const endTurn = async (): Promise<void> => {
     // The calls reach the transport without any I/O.
     await new Promise(setImmediate);

@@ -1,5 +1,6 @@
 /** Which nodes a sidecar uses, and what it sends them of its own. */
 import { expect, test } from "bun:test";
+import { READS_IN_ROW } from "../../src/sidecar/nodes.ts";
 import { freePort } from "../harness/free-port.ts";
 import { MockCluster, MockNode, soon, startRouting, startSidecar, stopAfterEach } from "./mocks.ts";
 
@@ -16,6 +17,15 @@ test("a key's request goes to its replica, also from one URL and in every spelli
   for (const path of ["/v1/kv/b/k", "/v1/kv64/b/aw", "/v1/kv/b/%6b"]) await side.call(path);
   await side.call("/v1/touch/b/k", { method: "POST" });
   expect(cluster.seen.map(({ node }) => node)).toEqual(Array(5).fill("n3"));
+});
+
+test("reads stay with one replica for a batch, and all replicas get their share", async () => {
+  const cluster = new MockCluster(3);
+  const side = await startRouting(cluster);
+  for (let count = 0; count < 3 * READS_IN_ROW; count++) await side.call(`/v1/kv/b/k${count}`);
+  expect(cluster.seen.map(({ node }) => node)).toEqual(
+    cluster.nodes.flatMap(({ id }) => Array(READS_IN_ROW).fill(id)),
+  );
 });
 
 test("an idle sidecar learns a new node, and all routes outlive the nodes that it knew", async () => {

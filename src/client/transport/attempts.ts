@@ -41,6 +41,8 @@ const BODY_SILENT_MS_MAX = 1000;
 const LONG_SILENT_MS_MAX = 1000;
 /** So many reads, or writes, are in flight to a node without any delay. Further ones are coalesced. */
 const FEW = 4;
+/** A busy sidecar gets several reads in most turns of its event loop, so it gathers them sooner. */
+const FEW_TENANT_READS = 1;
 /**
  * A node notices a pause of this length, and then looks for retries
  * (docs/internals/decisions/writes.md#first-attempts).
@@ -270,7 +272,8 @@ export class Attempts {
     const isPlain =
       call.isSmall && !call.isAlone && !call.lane && !call.kind && !isHedge && failedCount === 0;
     const queue = (call.tenant?.queuesAt(node) ?? node.queues)[call.isWrite ? "write" : "read"];
-    const isBusy = isPlain && queue !== undefined && queue.runningCount > FEW;
+    const few = call.tenant && !call.isWrite ? FEW_TENANT_READS : FEW;
+    const isBusy = isPlain && queue !== undefined && queue.runningCount > few;
     const { Authorization: token } = init.headers as HeaderFields; // of `requestInit`
     if (isBusy && isCoalescing && node.takesBatches && this.mayShare(token, node)) {
       const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);

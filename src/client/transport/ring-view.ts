@@ -75,7 +75,7 @@ export class RingView {
     if (!this.#ring) return [];
     const { replicasOf, partitionBits } = this.#ring;
     const owners = replicasOf(partitionOfKey(bucket, groupOf(bucket, key) ?? key, partitionBits));
-    for (const id of owners) void this.#meet(id);
+    for (const id of owners) if (this.#unprobed.has(id)) void this.#meet(id);
     if (isWrite || owners.length < 2) return owners;
     const start = this.#turn++ % owners.length;
     return [...owners.slice(start), ...owners.slice(0, start)];

@@ -61,11 +61,11 @@ export function readResults(
   const { url } = batch;
   let rest: Uint8Array = EMPTY_BYTES;
   const onPiece = (piece: Uint8Array): void => {
-    rest = joinBytes([rest, piece]);
+    rest = rest.length > 0 ? joinBytes([rest, piece]) : piece;
     for (let group; (group = decodeGroup(rest)); rest = group.rest)
       // The heads come from a node.
       for (const [at, { index, status, headers }] of (group.heads as ResultHead[]).entries()) {
-        const fields = new ItemHeaders(Object.entries(headers));
+        const fields = new ItemHeaders(Object(headers));
         const response = itemResponse({ url, status, headers: fields }, group.bodies[at]!);
         onResult(index, status === SEND_ALONE ? undefined : response);
       }
@@ -88,13 +88,24 @@ export function itemResponse(
   } as Response;
 }
 
-/** Its keys are in lower case. */
-class ItemHeaders extends Map<string, string | null> {
-  override get(name: string): string | null {
-    return super.get(name.toLowerCase()) ?? null;
+/** Has the parts of `Headers` that those readers use. */
+export class ItemHeaders {
+  /** Names are in lower case. */
+  declare readonly fields: ResultHead["headers"];
+
+  constructor(fields: ResultHead["headers"]) {
+    this.fields = fields;
   }
 
-  override has(name: string): boolean {
-    return super.has(name.toLowerCase());
+  get(name: string): string | null {
+    return this.fields[name.toLowerCase()] ?? null;
+  }
+
+  has(name: string): boolean {
+    return this.get(name) !== null;
+  }
+
+  forEach(visit: (value: string, name: string) => void): void {
+    for (const [name, value] of Object.entries(this.fields)) visit(value, name);
   }
 }
