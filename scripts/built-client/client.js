@@ -2103,10 +2103,10 @@ function readResults(batch, onResult) {
   const { url } = batch;
   let rest = EMPTY_BYTES;
   const onPiece = (piece) => {
-    rest = joinBytes([rest, piece]);
+    rest = rest.length > 0 ? joinBytes([rest, piece]) : piece;
     for (let group;group = decodeGroup(rest); rest = group.rest)
       for (const [at, { index, status, headers }] of group.heads.entries()) {
-        const fields = new ItemHeaders(Object.entries(headers));
+        const fields = new ItemHeaders(Object(headers));
         const response = itemResponse({ url, status, headers: fields }, group.bodies[at]);
         onResult(index, status === SEND_ALONE ? undefined : response);
       }
@@ -2124,12 +2124,19 @@ function itemResponse({ url, status, headers }, body) {
   };
 }
 
-class ItemHeaders extends Map {
+class ItemHeaders {
+  constructor(fields) {
+    this.fields = fields;
+  }
   get(name) {
-    return super.get(name.toLowerCase()) ?? null;
+    return this.fields[name.toLowerCase()] ?? null;
   }
   has(name) {
-    return super.has(name.toLowerCase());
+    return this.get(name) !== null;
+  }
+  forEach(visit) {
+    for (const [name, value] of Object.entries(this.fields))
+      visit(value, name);
   }
 }
 
@@ -3567,6 +3574,7 @@ var HEDGES_MAX = 2;
 var BODY_SILENT_MS_MAX = 1000;
 var LONG_SILENT_MS_MAX = 1000;
 var FEW = 4;
+var FEW_TENANT_READS = 1;
 var MOVE_MS_MIN = 1000;
 var NODE_TIMEOUT_MS = 2000;
 var NODE_TIMEOUT_MS_MAX = 60000;
@@ -3759,7 +3767,8 @@ class Attempts {
     call.onSend?.(node);
     const isPlain = call.isSmall && !call.isAlone && !call.lane && !call.kind && !isHedge && failedCount === 0;
     const queue = (call.tenant?.queuesAt(node) ?? node.queues)[call.isWrite ? "write" : "read"];
-    const isBusy = isPlain && queue !== undefined && queue.runningCount > FEW;
+    const few = call.tenant && !call.isWrite ? FEW_TENANT_READS : FEW;
+    const isBusy = isPlain && queue !== undefined && queue.runningCount > few;
     const { Authorization: token } = init.headers;
     if (isBusy && isCoalescing && node.takesBatches && this.mayShare(token, node)) {
       const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
@@ -4906,7 +4915,8 @@ function countOf({ kind, hasResponse, isCostly }, call, rules) {
   if (kind === "no-descriptor" && mayWait)
     return "wait";
   if (kind === "away" && rules.isPatient === true) {
-    const outageMsMax = hasResponse && !isCostly ? FAILOVER_MS_MAX : OUTAGE_MS_MAX;
+    const mayFailOver = (hasResponse || call.hasLiveNode) && !isCostly;
+    const outageMsMax = mayFailOver ? FAILOVER_MS_MAX : OUTAGE_MS_MAX;
     if (call.outageMs < outageMsMax && mayWait)
       return "wait";
     if (call.waitCount > 0 && !call.hasFreshNode)
@@ -5199,6 +5209,7 @@ class Transport {
       leftMs: running.deadlineMs - clock.spentMs,
       isRepeatable: outgoing?.isRepeatable !== false && !running.request.isOnce,
       hasFreshNode: pool.hasFresh(tried),
+      hasLiveNode: tried.some(({ health }) => health.state === "up"),
       outageMs: outageMsOf(running, nowMs),
       downMs: node.health.downMs(nowMs),
       random: platform.random()
@@ -5372,7 +5383,8 @@ class RingView {
     const { replicasOf, partitionBits } = this.#ring;
     const owners = replicasOf(partitionOfKey(bucket, groupOf2(bucket, key) ?? key, partitionBits));
     for (const id of owners)
-      this.#meet(id);
+      if (this.#unprobed.has(id))
+        this.#meet(id);
     if (isWrite || owners.length < 2)
       return owners;
     const start = this.#turn++ % owners.length;

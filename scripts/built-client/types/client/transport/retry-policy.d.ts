@@ -55,6 +55,8 @@ export interface CallState extends Readonly<FailureCounts> {
 	readonly hasLostBatch: boolean;
 	/** A node is up that the call has not tried. */
 	readonly hasFreshNode: boolean;
+	/** A node that it has tried is up. A failover is then awaited also after an attempt at the node that has died. */
+	readonly hasLiveNode: boolean;
 	/** The age of the youngest outage among the nodes that it has tried. */
 	readonly outageMs: number;
 	/** The time for which the node of the failed attempt has been down. */
