@@ -59,6 +59,20 @@ testUnless(lackingProc())(
   },
 );
 
+testUnless(lackingProc())("the guard sees memory that was taken just after it last looked", () => {
+  const program = `
+    import { MemoryGuard } from "../../src/bun/memory/memory-guard.ts";
+    import { unmappedBytes } from "../../src/bun/memory/unmapped-bytes.ts";
+    const guard = new MemoryGuard((unmappedBytes() + ${64 * MIB}) / 0.8);
+    const before = [guard.hasRoomFor(${MIB}), guard.hasRoomFor(${80 * MIB})];
+    globalThis.taken = Buffer.alloc(${96 * MIB}, 1);
+    console.log(...before, guard.hasRoomFor(${MIB}));
+    process.exit(0);`;
+  const env = { ...process.env, NO_COLOR: "1" };
+  const ran = Bun.spawnSync([process.execPath, "-e", program], { cwd: import.meta.dir, env });
+  expect(`${ran.stdout}${ran.stderr}`).toBe("true false false\n");
+});
+
 test("a node unmaps its tables at the guard's word, goes on serving, and shows both in its metrics", () => {
   const limiters: ((mappedBytesMax: number) => void)[] = [];
   const memory = { isOver: false, onMapLimit: limiters.push.bind(limiters) };
