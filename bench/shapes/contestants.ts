@@ -112,7 +112,7 @@ async function insist(step: () => Promise<unknown>): Promise<void> {
     step().then(
       () => true,
       (error) =>
-        /overloaded|indeterminate|read-timeout/.test(messageOf(error))
+        /overloaded|unavailable|indeterminate|read-timeout/.test(messageOf(error))
           ? false
           : Promise.reject(error),
     );
