@@ -98,6 +98,16 @@ describe("BunTransport and strangers", () => {
     expect(bound).toEqual([undefined, "127.0.0.7", undefined, undefined]);
   });
 
+  test.each([2, 3, 16])(
+    "a source address is bound if one socket in %i takes another path",
+    async (period) => {
+      let count = 0;
+      const multipath = async () => (++count % period === 0 ? "127.0.0.2" : "127.0.0.1");
+      const sources = new SourceAddresses("127.0.0.1", multipath);
+      expect(await sources.toBind({ host: "127.0.0.9", port: 7101 })).toBe("127.0.0.1");
+    },
+  );
+
   test("a link over IPv6 is a link", async () => {
     const [server, client] = [await peers.bind("::1"), await peers.bind("::1")];
     expect(server.address).toStartWith("[::1]:");
