@@ -105,6 +105,27 @@ function tcpBalancer(firstUrl: string, laterUrl: string, ends: DisposableStack):
   return `http://127.0.0.1:${port}`;
 }
 
+/** Returns the address of a relay to a node, which closes a connection after `bytesMax` bytes of its responses. */
+function cuttingRelay(url: string, bytesMax: number, ends: DisposableStack): string {
+  const port = freePort();
+  const server = createServer((client) => {
+    const node = connectPlain(Number(new URL(url).port), new URL(url).hostname);
+    const end = () => void [client.destroy(), node.destroy()];
+    ends.defer(end);
+    client.on("error", end).pipe(node).on("error", end);
+    let leftBytes = bytesMax;
+    node.on("data", (part: Buffer) => {
+      client.write(part.subarray(0, leftBytes));
+      leftBytes -= part.length;
+      if (leftBytes > 0) return;
+      node.destroy();
+      client.end();
+    });
+  }).listen(port, "127.0.0.1");
+  ends.defer(() => void server.close());
+  return `127.0.0.1:${port}`;
+}
+
 const installed = names.filter((name) => lacking(name) === undefined);
 
 describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
@@ -305,6 +326,36 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
         }
       },
     );
+
+    testUnless(lacking("nginx"))("nginx fails a download that its node has cut", async () => {
+      const put = (path: string, body: string) =>
+        until(
+          `${path} is stored`,
+          async () => (await fetch(cluster.url(0) + path, { method: "PUT", body })).ok,
+        );
+      await put("/v1/buckets/films", `{"valueBytesMax":32000000}`);
+      await put("/v1/kv/films/cut", "x".repeat(1_500_000));
+      using ends = new DisposableStack();
+      const [home, port] = [mkdtempSync(join(directory, "cut-")), freePort()];
+      const site = siteOf("nginx", home, cluster)
+        .replace(`listen ${ports.get("nginx")}`, `listen 127.0.0.1:${port}`)
+        .replaceAll(/(?<=server )127\S+/g, cuttingRelay(cluster.url(0), 500_000, ends));
+      writeFileSync(join(home, "site"), site);
+      await using _nginx = Bun.spawn([required("nginx"), ...PROXIES.nginx(home)], {
+        stderr: "ignore",
+      });
+      const init = { headers: { Host: NAME }, tls: { rejectUnauthorized: false } };
+      const get = (path: string) => fetch(`https://127.0.0.1:${port}${path}`, init);
+      await until(
+        "nginx is ready",
+        () => get("/readyz").catch(() => undefined),
+        (answer) => answer?.status === 200,
+      );
+      const download = get("/v1/kv/films/cut").then(
+        async (answer) => (await answer.bytes()).length,
+      );
+      await expect(download).rejects.toMatchObject({ code: "ECONNRESET" });
+    });
 
     testUnless(lacking("nginx"))("nginx sends few requests to a node that hangs", async () => {
       const { child } = cluster.node(2);
