@@ -5,6 +5,7 @@
  * Invariant: a route that is not named here is taken to write, and is not repeated.
  */
 import { BATCH_TYPE } from "../base/encoding/batch-groups.ts";
+import { BASE_PATH } from "../base/text/unstorage-base.ts";
 import { utf8Text } from "../base/bytes.ts";
 import { attempt } from "../base/errors.ts";
 import type { WireRequest } from "../client/wire/wire.ts";
@@ -22,7 +23,6 @@ export type Effect = "read" | "touch" | "overwrite" | "change" | "other";
 const NEW_KEY_PATH = /^\/v1\/kv\/[^/]+\/?$/;
 const COMMAND_PATH = /^\/redis\/[^/]+\/./;
 const UNSTORAGE_PATH = /^\/unstorage\/[^/]+\/./;
-const UNSTORAGE_BASE = /(?:[:/]|%3a|%2f)$/i;
 const BUCKET_IN_PATH = /^\/(?:v1\/kv(?:64)?|unstorage)\/([^/]+)/;
 const CONDITIONS = ["if-match", "if-none-match", "if-unmodified-since"];
 
@@ -35,7 +35,7 @@ export function effectOf(incoming: Incoming): Effect {
   if (named?.isTouch) return "touch";
   if (method === "PATCH") return named ? "change" : "other";
   if (method === "PUT" || method === "DELETE") {
-    if (!named && (!UNSTORAGE_PATH.test(path) || UNSTORAGE_BASE.test(path))) return "other";
+    if (!named && (!UNSTORAGE_PATH.test(path) || BASE_PATH.test(path))) return "other";
     // In a cache, a context is a condition.
     const context = head.context ?? incoming.parameter("context");
     return context || isConditional(incoming) ? "change" : "overwrite";

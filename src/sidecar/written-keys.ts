@@ -6,6 +6,7 @@
 import { base64url, fromBase64, fromBase64url, utf8Text } from "../base/bytes.ts";
 import { BATCH_TYPE, decodeGroup } from "../base/encoding/batch-groups.ts";
 import { attempt } from "../base/errors.ts";
+import { BASE_PATH, prefixBelow } from "../base/text/unstorage-base.ts";
 import type { WireRequest } from "../client/wire/wire.ts";
 import type { NodeAnswer } from "./answers.ts";
 import { type Effect, operationsOf } from "./effects.ts";
@@ -28,7 +29,6 @@ const BUCKET_ROUTE =
   /^\/(v1\/(?:kv|import|restore|buckets|deletions)|unstorage|redis)\/([^/]+)\/?(.*)$/s;
 /** These can be refused after a part of their writes, as when their token is revoked. */
 const ENDS_HALFWAY = /^\/(?:v1\/(?:import|restore)|unstorage|redis)\//;
-const UNSTORAGE_BASE = /(?:^|\/):$/;
 
 /** A deletion by prefix goes on after its request, so each report of its end counts as a write too. */
 export function mayHaveWritten(incoming: Incoming, effect: Effect): boolean {
@@ -86,8 +86,8 @@ function ofBucketRoute(incoming: Incoming, outcome: Outcome): Written | undefine
   if (route === "v1/kv" && rest === "" && !incoming.hasIdempotencyKey) return [];
   const key = route === "unstorage" ? namedKeyOf(`/v1/kv/${rawBucket}/${rest}`) : undefined;
   if (key?.text === undefined) return [{ bucket, prefix: "" }];
-  const isBase = incoming.method === "DELETE" && UNSTORAGE_BASE.test(key.text);
-  return [isBase ? { bucket, prefix: key.text.slice(0, -1) } : key];
+  const isBase = incoming.method === "DELETE" && BASE_PATH.test(incoming.path);
+  return [isBase ? { bucket, prefix: prefixBelow(key.text) } : key];
 }
 
 /** A prefix that is not UTF-8 counts as the empty one. */

@@ -203,6 +203,18 @@ describe("a token for users/eu/*", () => {
     expect([repeated.status, await repeated.text()]).toEqual([204, ""]);
   });
 
+  test("lists and clears an unstorage base only inside, in both spellings", async () => {
+    for (const end of ["/:", ":"]) {
+      expect(await attempt(`GET /unstorage/users/eu${end}`)).toEqual([
+        200,
+        expect.stringContaining("eu/k0"),
+      ]);
+      expect((await attempt(`DELETE /unstorage/users/eu/empty${end}`))[0]).toBe(204);
+      for (const base of ["users/", "users/e", "users/us", "other/eu"])
+        for (const method of ["GET", "DELETE"]) await refused(`${method} /unstorage/${base}${end}`);
+    }
+  });
+
   test("deletes no prefix outside, and neither sees nor cancels such a job", async () => {
     for (const query of ["users?prefix=eu", "users?all=1&dry-run=1", "other?prefix=eu/"])
       await refused(`POST /v1/deletions/${query}`);

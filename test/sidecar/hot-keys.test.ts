@@ -362,3 +362,20 @@ test("the memory is limited, and a longer value passes it by", async () => {
   bytes++;
   expect([(await read()).length, (await read()).length]).toEqual([bytes, bytes]);
 });
+
+test.each(["k/:", "k:"])(
+  "a clear of the unstorage base %s drops the keys below it",
+  async (base) => {
+    const { cluster, side, read } = start();
+    const answer = cluster.handler;
+    cluster.handler = (seen, node) => answer(seen, node) ?? node.respond("{}", 200);
+    const readAll = () => Promise.all(PLACES.map((place) => read(ALICE, `/v1/kv/${place}`)));
+    const before = await readAll();
+    await side.call(`/unstorage/b/${base}`, {
+      method: "DELETE",
+      headers: { Authorization: "Bearer bob" },
+    });
+    const after = await readAll();
+    expect(PLACES.filter((_, at) => after[at] !== before[at])).toEqual(["b/k/2"]);
+  },
+);

@@ -114,7 +114,7 @@ function addOptions(exchange: Exchange, request: WriteDraft): void {
     const encoding = exchange.option("content-encoding", "content-encoding");
     request.contentEncoding = checkContentEncoding(encoding ?? "");
     request.meta = metadataOf(exchange);
-    request.replacesCrdt = replacesCrdtOf(exchange);
+    request.replacesCrdt = replacesCrdtOf(exchange, false);
   }
   request.context = contextOf(exchange);
   request.condition = conditionOf(exchange);
@@ -122,8 +122,9 @@ function addOptions(exchange: Exchange, request: WriteDraft): void {
   if (request.idempotencyKey !== "") request.isFirstAttempt = exchange.head.isFirstAttempt;
 }
 
-function replacesCrdtOf(exchange: Exchange): boolean {
-  const text = exchange.option("x-replace-crdt", "replace-crdt") || "false";
+export function replacesCrdtOf(exchange: Exchange, byDefault: boolean): boolean {
+  const text = exchange.option("x-replace-crdt", "replace-crdt");
+  if (!text) return byDefault;
   const isOn = parseSwitch(text);
   if (isOn !== undefined) return isOn;
   throw new HutchError(

@@ -64,6 +64,11 @@ function rawKeyOf({ url, keyStart, pathEnd }: Exchange): string {
 
 /** The key of a `/v1/kv/{bucket}/{key}` path, or of another one of this form. */
 export function textKeyOf(exchange: Exchange): Uint8Array {
+  return allowedKey(exchange, utf8(textAfterBucket(exchange)));
+}
+
+/** The decoded rest of the path, which is not yet checked against the token. */
+export function textAfterBucket(exchange: Exchange): string {
   const raw = rawKeyOf(exchange);
   const text = raw.includes("%") ? percentText(raw) : raw;
   if (text === undefined) {
@@ -72,7 +77,7 @@ export function textKeyOf(exchange: Exchange): Uint8Array {
       `Cannot read the key "${raw.slice(0, 64)}": want percent-encoded UTF-8, or any bytes under /v1/kv64`,
     );
   }
-  return allowedKey(exchange, utf8(text));
+  return text;
 }
 
 /** The key of a `/v1/kv64/{bucket}/{base64url}` path. */

@@ -21,7 +21,12 @@ import type {
 import { WHOLE_VALUE_BYTES_MAX, wholeBytesMax } from "../../quorum/whole-value.ts";
 import { type HeaderBlock, emptyAnswer, jsonAnswer } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
-import { maxStalenessOf, readRequestOf, writeRequestOf } from "../exchange/headers.ts";
+import {
+  maxStalenessOf,
+  readRequestOf,
+  replacesCrdtOf,
+  writeRequestOf,
+} from "../exchange/headers.ts";
 import { answerWhen } from "../exchange/late-answer.ts";
 import { pinnedCondition } from "../request/preconditions.ts";
 import { keyMember } from "../text/problem.ts";
@@ -104,13 +109,20 @@ async function explain(exchange: Exchange, key: Uint8Array): Promise<Response> {
   return jsonAnswer(exchange, { ...keyMember(key), ...explanation });
 }
 
-export async function writeKey(exchange: Exchange, key: Uint8Array): Promise<Response> {
+/** @param overwritesCrdt whether a write without a condition replaces a CRDT by default */
+export async function writeKey(
+  exchange: Exchange,
+  key: Uint8Array,
+  overwritesCrdt: boolean = false,
+): Promise<Response> {
   const { bucket, services } = exchange;
   const { kv, bodies, room, limits } = services;
   const properties = kv.buckets.properties(bucket);
   beginOperation(exchange, "write");
   const request = writeRequestOf(exchange, bucket, "put");
   if (exchange.preconditions !== undefined) await pinCondition(exchange, key, request);
+  if (overwritesCrdt && request.condition.kind === "none")
+    request.replacesCrdt = replacesCrdtOf(exchange, true);
   if (key.length > limits.keyBytesMax) await refuseNewKey(exchange, bucket, key);
   if (properties.valueBytesMax > WHOLE_VALUE_BYTES_MAX && mayBeLong(exchange)) {
     const result = await writeLongBody(exchange, key, request, properties);

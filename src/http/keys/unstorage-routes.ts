@@ -3,6 +3,7 @@
  *
  *   GET HEAD PUT DELETE  /unstorage/{bucket}/{key}       one value, with X-TTL in seconds
  *   GET DELETE           /unstorage/{bucket}/{base}/:    all keys below, as a list; the keys themselves
+ *   GET DELETE           /unstorage/{bucket}/{base}:     the same, as version 2 of the driver spells it
  */
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -22,7 +23,7 @@ import { beginByMsOf } from "../exchange/admitted-request.ts";
 import { bytesAnswer, emptyAnswer, jsonAnswer, baseHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { readRequestOf, writeRequestOf } from "../exchange/headers.ts";
-import { bucketOf, textKeyOf } from "../exchange/key-path.ts";
+import { allowedKey, bucketOf, textAfterBucket, textKeyOf } from "../exchange/key-path.ts";
 import type { Route, Target } from "../exchange/route.ts";
 import {
   KEY_DELETE,
@@ -35,14 +36,13 @@ import {
 import { PUT_HEADERS, WRITE_HEADERS } from "../request/header-schema.ts";
 import { PATIENCE_SECONDS } from "../request/large-answers.ts";
 import { httpDate } from "../../base/text/dates.ts";
+import { BASE_PATH, prefixBelow } from "../../base/text/unstorage-base.ts";
 import { removeKey, writeKey } from "./kv-routes.ts";
 import { largeAnswer } from "../exchange/large-answer.ts";
 import { costOfPage, costOfState } from "../../quorum/call-cost.ts";
 import { addCost } from "../exchange/request-cost.ts";
 
 const PREFIX = "/unstorage/";
-/** The suffix that the driver appends to a base. */
-const ALL_BELOW = ":";
 /** The most keys in one response; a cache with more is listed by `/v1/kv`. */
 export const KEYS_MAX = 100_000;
 /** The reads of one listing, each of which holds all siblings of its key. */
@@ -61,9 +61,9 @@ export const unstorageRoutes: readonly Route[] = [
     method: "GET",
     ...ITEM,
     role: "read",
-    cost: { kind: "read", listingPaths: /(?:[:/]|%3a)$/i },
+    cost: { kind: "read", listingPaths: BASE_PATH },
     data: { target: "key", writes: "never", tolerates: ["consistency", "session"] },
-    summary: "Read a value, or list the keys below a base (`/:` at the end)",
+    summary: "Read a value, or list the keys below a base (`/:` or `:` at the end)",
     answers: { 200: "the newest value, or the keys" },
     problems: [...KEY_PROBLEMS, "key-not-found", "value-too-large"],
     handle: getItem,
@@ -91,14 +91,14 @@ export const unstorageRoutes: readonly Route[] = [
 ];
 
 function targetOf(path: string): Target {
-  return /(?:\/|%2f)(?::|%3a)$/i.test(path) ? "range" : "key";
+  return BASE_PATH.test(path) ? "range" : "key";
 }
 
 async function getItem(exchange: Exchange): Promise<Response> {
   const bucket = bucketOf(exchange, PREFIX);
-  const key = textKeyOf(exchange);
-  const base = baseOf(key);
+  const base = baseOf(exchange);
   if (base !== undefined) return jsonAnswer(exchange, await keysBelow(exchange, base));
+  const key = textKeyOf(exchange);
   const state = await exchange.services.kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
   const newest = visibleIn(exchange, state);
   if (newest === undefined) throw new HutchError("key-not-found", "The key is not there");
@@ -129,19 +129,23 @@ function itemHeaders(exchange: Exchange, sibling: Sibling): Record<string, strin
   };
 }
 
-function putItem(exchange: Exchange): Promise<Response> {
-  bucketOf(exchange, PREFIX);
-  return writeKey(exchange, textKeyOf(exchange));
+/** The driver has no option to replace a CRDT, and its other stores always overwrite. */
+async function putItem(exchange: Exchange): Promise<Response> {
+  const bucket = bucketOf(exchange, PREFIX);
+  if (baseOf(exchange) !== undefined)
+    throw new HutchError(
+      "bad-key",
+      `Cannot write the key: a path that ends with a colon names all keys below a base; use PUT /v1/kv/${bucket}/KEY`,
+    );
+  return writeKey(exchange, textKeyOf(exchange), true);
 }
 
 async function deleteItem(exchange: Exchange): Promise<Response> {
   const bucket = bucketOf(exchange, PREFIX);
-  const key = textKeyOf(exchange);
-  const base = baseOf(key);
-  if (base === undefined) return removeKey(exchange, key);
+  const base = baseOf(exchange);
+  if (base === undefined) return removeKey(exchange, textKeyOf(exchange));
   const { kv } = exchange.services;
   const request = writeRequestOf(exchange, bucket, "delete");
-  exchange.grant?.requirePrefix(bucket, utf8(base));
   const isFlush = base === "" && kindOf(kv.buckets.properties(bucket)).name === "cache";
   if (
     exchange.preconditions !== undefined ||
@@ -177,10 +181,13 @@ async function deleteBelow(exchange: Exchange, base: string, request: WriteReque
   }
 }
 
-/** The part before `:`, where the key ends with that; `undefined` for the key of one value. */
-function baseOf(key: Uint8Array): string | undefined {
-  const name = utf8Text(key)!; // `textKeyOf` has seen to it
-  return name === ALL_BELOW || name.endsWith(`/${ALL_BELOW}`) ? name.slice(0, -1) : undefined;
+/** The prefix that the path names, if the token may use it; `undefined` for the path of one value. */
+function baseOf(exchange: Exchange): string | undefined {
+  if (!BASE_PATH.test(exchange.path)) return undefined;
+  const base = prefixBelow(textAfterBucket(exchange));
+  allowedKey(exchange, utf8(`${base}:`));
+  exchange.grant?.requirePrefix(exchange.bucket, utf8(base));
+  return base;
 }
 
 async function keysBelow(exchange: Exchange, base: string): Promise<string[]> {
@@ -209,9 +216,8 @@ async function visibleNames(exchange: Exchange, page: readonly ListedKey[]): Pro
 
 /** Includes the keys whose values are hidden. */
 async function* pagesBelow(exchange: Exchange, base: string): AsyncGenerator<ListedKey[]> {
-  const { bucket, grant, services } = exchange;
+  const { bucket, services } = exchange;
   const prefix = utf8(base);
-  grant?.requirePrefix(bucket, prefix);
   let cursor = "";
   do {
     const page = await wholePage(services.kv.listings, bucket, {

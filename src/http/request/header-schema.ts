@@ -117,7 +117,7 @@ export const WRITE_HEADERS = z.object({
 export const PUT_HEADERS = WRITE_HEADERS.extend({
   "x-replace-crdt": optionalText(
     "`true` lets the value replace a CRDT, after which no PATCH can change the key. Without it, such a PUT is " +
-      "HTTP 409.",
+      "HTTP 409. Under `/unstorage`, it is the default for a PUT without a condition.",
   ),
 });
 
