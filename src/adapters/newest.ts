@@ -9,6 +9,9 @@ export function newest<Value>(siblings: readonly Sibling<Value>[]): Sibling<Valu
 /** For reads: the older siblings stay, so that a read deletes nothing. The next write replaces them. */
 export const KEEP_SIBLINGS = { writeBack: false } as const;
 
+/** For puts: those stores have no contexts and no CRDTs, so a put replaces whatever the key holds. */
+export const OVERWRITE = { context: "", replaceCrdt: true } as const;
+
 /**
  * The client turns any body of a response into bytes, or throws. A value may be a promise, so that a write takes its
  * place among the writes of its key before its bytes are read.

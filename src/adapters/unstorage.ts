@@ -14,7 +14,7 @@ import {
   SiblingsError,
 } from "../client/index.ts";
 import { throwWithoutAdvice, withoutAdvice } from "../base/text/repeat-advice.ts";
-import { KEEP_SIBLINGS, newest, plainBucket, type PlainBucket } from "./newest.ts";
+import { KEEP_SIBLINGS, newest, OVERWRITE, plainBucket, type PlainBucket } from "./newest.ts";
 import { refuseLostOptions } from "./obeyed-options.ts";
 
 /** The nodes are named by `urls`, with the other client options, or by an existing `client`. */
@@ -70,7 +70,7 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
     refuseLostOptions(item, ["ttl"], "store", "setItem()");
     const ttl = item?.ttl ?? options.ttl;
     await bucket
-      .put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl })
+      .put(pathOf(key), value, { ...OVERWRITE, ttl: ttl === 0 ? undefined : ttl })
       .catch(throwWithoutAdvice);
   };
   return {

@@ -119,6 +119,14 @@ describe("cacheHandler", () => {
     expect(server.said[0]).toMatch(/^hutch\/next: Cannot .* bytes/);
   });
 
+  test("a page replaces a CRDT under its key", async () => {
+    const server = new Server("over-crdt");
+    const bucket = new HutchClient({ urls: [NODE_URL], fetch: node.send }).bucket("over-crdt");
+    await bucket.patch("page/build-1//blog", { increment: { views: 1 } });
+    await server.request().set("/blog", PAGE, LIFE);
+    expect((await server.request().get("/blog", APP))?.value).toEqual(PAGE);
+  });
+
   test("a page is of its build and deployment, what was fetched of all", async () => {
     const server = new Server("builds");
     await server.request().set("/", PAGE, LIFE);
@@ -177,15 +185,15 @@ describe("cacheHandler", () => {
 
 describe("a page that the build has rendered", () => {
   const BUILT = { ...PAGE, html: "built" };
-  const serversOf = (bucket: string) =>
+  const serversOf = (bucket: string, builtMs?: number) =>
     [1, 2].map(() => {
       const server = new Server(bucket);
-      server.built.set("/blog", { lastModified: server.nowMs - 1000, value: BUILT });
+      server.built.set("/blog", { lastModified: builtMs ?? server.nowMs - 1000, value: BUILT });
       return server;
     });
   const htmlAt = async (server: Server) => (await server.request().get("/blog", APP))?.value?.html;
   const bucketOf = (name: string) =>
-    new HutchClient({ urls: [NODE_URL], fetch: node.send }).bucket(name);
+    new HutchClient({ urls: [NODE_URL], fetch: node.send }).bucket(name, { codec: bytes() });
 
   test("is served until one of its tags is invalidated", async () => {
     const [a, b] = serversOf("built-tags");
@@ -209,6 +217,41 @@ describe("a page that the build has rendered", () => {
       a.nowMs += days * DAY * 1000;
       expect(await htmlAt(a)).toBe("built");
     }
+    a.nowMs += 30 * DAY * 1000;
+    expect(await htmlAt(a)).toBeUndefined();
+  });
+
+  const BUILDPACKS_MS = Date.UTC(1980, 0, 1, 0, 0, 1);
+
+  test.each([BUILDPACKS_MS, 1000, 0])(
+    "is served from files dated %i until it is invalidated",
+    async (builtMs) => {
+      const [a, b] = serversOf(`built-${builtMs}`, builtMs);
+      for (const days of [0, 20, 20, 20]) {
+        a.nowMs = b.nowMs += days * DAY * 1000;
+        expect([await htmlAt(a), await htmlAt(b)]).toEqual(["built", "built"]);
+      }
+      await a.request().revalidateTag("posts");
+      expect([await htmlAt(a), await htmlAt(b)]).toEqual([undefined, undefined]);
+      expect([a.said, b.said]).toEqual([[], []]);
+    },
+  );
+
+  test("with a fixed date, does not return on a new server once its invalidation has expired", async () => {
+    const [a, b] = serversOf("built-fixed", BUILDPACKS_MS);
+    expect(await htmlAt(a)).toBe("built");
+    await a.request().set("/blog", PAGE, LIFE);
+    const bucket = bucketOf("built-fixed");
+    const inAYearMs = Date.now() + 365 * DAY * 1000;
+    for (const { key, entry } of await Array.fromAsync(bucket.entries()))
+      if (Date.parse(entry.expiresAt) < inAYearMs) await bucket.delete(key);
+    b.nowMs += 365 * DAY * 1000;
+    expect(await htmlAt(b)).toBeUndefined();
+    expect(await b.request("build-2").get("/blog", APP)).toMatchObject({ value: BUILT });
+  });
+
+  test("is not served at its first use if its true date is 30 days old", async () => {
+    const [a] = serversOf("built-late");
     a.nowMs += 30 * DAY * 1000;
     expect(await htmlAt(a)).toBeUndefined();
   });

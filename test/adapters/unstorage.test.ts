@@ -128,3 +128,40 @@ test("getKeys reads all pages, and one again that was incomplete", async () => {
   };
   expect(await storageOf({ bucket: "paged", fetch }).getKeys()).toEqual(keys);
 });
+
+const send = (method: string, path: string, body?: string, headers = {}) =>
+  node.send(NODE_URL + path, { method, body, headers });
+const textAt = async (path: string) => (await send("GET", path)).text();
+
+test("both drivers replace a CRDT, unless the request has a condition or forbids it", async () => {
+  for (const key of ["own", "http"])
+    expect((await send("PATCH", `/v1/kv/crdt/${key}`, '{"increment":{"views":1}}')).status).toBe(
+      200,
+    );
+  await storageOf({ bucket: "crdt" }).setItem("own", "plain");
+  for (const headers of [{ "If-Match": "*" }, { "X-Replace-Crdt": "false" }])
+    expect((await send("PUT", "/unstorage/crdt/http", "plain", headers)).status).toBe(409);
+  expect((await send("PUT", "/unstorage/crdt/http", "plain")).status).toBe(204);
+  for (const key of ["own", "http"]) expect(await textAt(`/v1/kv/crdt/${key}`)).toBe("plain");
+});
+
+test.each([
+  ["one", "s1/:"],
+  ["two", "s1:"],
+])("version %s of the http driver lists and clears a base as %s", async (bucket, base) => {
+  for (const key of ["s1", "s1/a", "s1/b/c", "s10/a", "s1:", "s1:a"])
+    await send("PUT", `/v1/kv/${bucket}/${key}`, key);
+  const path = `/unstorage/${bucket}/${base}`;
+  expect(JSON.parse(await textAt(path))).toEqual(["s1/a", "s1/b/c"]);
+  expect(await (await send("PUT", path, "x")).json()).toMatchObject({ code: "bad-key" });
+  expect((await send("DELETE", `${path}?prefix=b`)).status).toBe(400);
+  expect((await send("DELETE", path)).status).toBe(204);
+  expect(JSON.parse(await textAt(`/unstorage/${bucket}/:`))).toEqual([
+    "s1",
+    "s10/a",
+    "s1:",
+    "s1:a",
+  ]);
+  expect(await textAt(`/v1/kv/${bucket}/s1:`)).toBe("s1:");
+  expect(await textAt(`/unstorage/${bucket}/s1%3A`)).toBe("s1:");
+});

@@ -193,3 +193,10 @@ test("expirationTtl wins over expiration", async () => {
 test("a namespace refuses a prefix, which it would not obey", () => {
   expect(() => new KvNamespace(client, "kv", { prefix: "app/" } as never)).toThrow('"prefix"');
 });
+
+test("a put replaces a CRDT", async () => {
+  const kv = new KvNamespace(client, "kv-crdt");
+  await client.bucket("kv-crdt").patch("k", { increment: { views: 1 } });
+  await kv.put("k", "plain");
+  expect(await kv.get("k")).toBe("plain");
+});

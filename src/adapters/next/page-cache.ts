@@ -5,7 +5,7 @@
  * Pages belong to the build that made them, for they name its files. Fetched data outlives a build.
  */
 
-import { BuiltPages } from "./built-pages.ts";
+import { BuiltPages, type Place } from "./built-pages.ts";
 import { type Unpacked, pack } from "./packed.ts";
 import type { GetContext, PageEntry, PageValue, ServerContext, SetContext } from "./page-types.ts";
 import { LIFE_SECONDS, type SharedStore, type Write } from "./shared-store.ts";
@@ -43,8 +43,8 @@ export class PageCache {
 
   async #find(key: string, context: GetContext): Promise<PageEntry | null> {
     const isFetch = context.kind === "FETCH";
-    const [kind, name] = await this.#placeOf(key, isFetch);
-    const stored = await this.#store.read<Head>(kind, name);
+    const place = await this.#placeOf(key, isFetch);
+    const stored = await this.#store.read<Head>(place.kind, place.name);
     const isBuilt = stored === undefined;
     const found = isBuilt
       ? await this.#built.read(key, context)
@@ -52,9 +52,10 @@ export class PageCache {
     if (found === null) return null;
     const { lastModified, value, cacheControl } = found;
     const tags = isFetch ? [...(context.tags ?? []), ...(context.softTags ?? [])] : tagsOf(value);
-    const invalidated = await this.#tags.read(isBuilt ? [...tags, this.#built.tagOf(name)] : tags);
+    if (isBuilt) tags.push(...this.#built.tagsOf(place, lastModified));
+    const invalidated = await this.#tags.read(tags);
     if (lastModified <= invalidated.expiredMs) return null;
-    if (isBuilt && !(await this.#built.isKnown(name, lastModified, invalidated))) return null;
+    if (isBuilt && !(await this.#built.isKnown(place, lastModified, invalidated))) return null;
     const entry = { lastModified, value, cacheControl };
     return lastModified <= invalidated.staleMs ? this.#stale(entry, isFetch) : entry;
   }
@@ -65,7 +66,7 @@ export class PageCache {
     const seconds = cacheControl?.expire ?? LIFE_SECONDS;
     const prepare = async (write: Write): Promise<void> => {
       const entry = pack(entryOf({ lastModified, value, cacheControl }));
-      const [kind, name] = await this.#placeOf(key, isFetch);
+      const { kind, name } = await this.#placeOf(key, isFetch);
       if (!isFetch && (await this.#built.has(key, context))) {
         if (this.#unread.has(key)) return;
         await this.#tags.invalidate([this.#built.tagOf(name)]);
@@ -100,8 +101,10 @@ export class PageCache {
     };
   }
 
-  async #placeOf(key: string, isFetch: boolean): Promise<[kind: string, name: string]> {
-    return isFetch ? ["fetch", key] : ["page", `${await this.#build()}/${key}`];
+  async #placeOf(key: string, isFetch: boolean): Promise<Place> {
+    if (isFetch) return { kind: "fetch", build: "", name: key };
+    const build = await this.#build();
+    return { kind: "page", build, name: `${build}/${key}` };
   }
 
   /** With a deployment id all builds of an application may have one name. */

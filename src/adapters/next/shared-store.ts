@@ -18,7 +18,7 @@ import {
   HutchError,
 } from "../../client/index.ts";
 import { withoutAdvice } from "../../base/text/repeat-advice.ts";
-import { plainBucket, type PlainBucket } from "../newest.ts";
+import { OVERWRITE, plainBucket, type PlainBucket } from "../newest.ts";
 import { unpack, type Unpacked } from "./packed.ts";
 import type { World } from "./world.ts";
 
@@ -141,7 +141,7 @@ export class SharedStore {
       if (writes.sent > own) return;
       writes.sent = own;
       try {
-        await entries.put(key, entry, { context: "", ttl });
+        await entries.put(key, entry, { ...OVERWRITE, ttl });
       } catch (thrown) {
         if (thrown instanceof HutchError && thrown.retry === "no" && writes.sent === own)
           await entries.delete(key, { context: "" });

@@ -5,6 +5,7 @@
  *   stale     older entries may be served once more while they are regenerated ...
  *   end       ... until then
  *   valid     the page of the build that has this tag was found valid (`built-pages.ts`)
+ *   seen      the build that has this tag, and whose files have no true date, was first used
  *
  * An invalidation that no node has accepted is kept, and retried before the next read. Until then
  * this server reads nothing from the cache.
@@ -13,7 +14,7 @@
 import type { BatchResult } from "../../client/index.ts";
 import { LIFE_SECONDS, type SharedStore } from "./shared-store.ts";
 
-type Tag = Readonly<Partial<Record<"expired" | "stale" | "end" | "valid", number>>>;
+type Tag = Readonly<Partial<Record<"expired" | "stale" | "end" | "valid" | "seen", number>>>;
 
 /**
  * The latest invalidation among several tags. Entries from before `expiredMs` are gone, from before
@@ -22,7 +23,7 @@ type Tag = Readonly<Partial<Record<"expired" | "stale" | "end" | "valid", number
 export interface Invalidated {
   readonly expiredMs: number;
   readonly staleMs: number;
-  /** The latest `confirm` among them. */
+  /** The latest `confirm` or `noteFirstUse` among them. */
   readonly validMs: number;
 }
 
@@ -33,6 +34,8 @@ const TAGS_AT_ONCE = 1000;
  * until they expire.
  */
 const UNTOLD_MAX = 100_000;
+/** A first use has to outlive its build, which would otherwise count as new again. */
+const SEEN_SECONDS = 10 * 365 * 86_400;
 
 export class Tags {
   readonly #store: SharedStore;
@@ -59,6 +62,10 @@ export class Tags {
     return this.#change([tag], { valid: this.#store.world.nowMs() });
   }
 
+  noteFirstUse(tag: string): Promise<void> {
+    return this.#change([tag], { seen: this.#store.world.nowMs() });
+  }
+
   async #change(tags: readonly string[], change: Tag): Promise<void> {
     for (const tag of tags) this.#untold.set(tag, { ...this.#untold.get(tag), ...change });
     for (const tag of this.#untold.keys()) {
@@ -79,10 +86,10 @@ export class Tags {
     for (let start = 0; start < tags.length; start += TAGS_AT_ONCE) {
       const keys = await this.#keysOf(tags.slice(start, start + TAGS_AT_ONCE));
       for (const result of await this.#store.tags.batch(keys.map((key) => ({ op: "get", key })))) {
-        const { expired = 0, stale = 0, end = Infinity, valid = 0 } = tagIn(result);
+        const { expired = 0, stale = 0, end = Infinity, valid = 0, seen = 0 } = tagIn(result);
         expiredMs = Math.max(expiredMs, expired, end <= nowMs ? stale : 0);
         staleMs = Math.max(staleMs, stale);
-        validMs = Math.max(validMs, valid);
+        validMs = Math.max(validMs, valid, seen);
       }
     }
     return { expiredMs, staleMs, validMs };
@@ -93,7 +100,8 @@ export class Tags {
       const told = [...this.#untold].slice(0, TAGS_AT_ONCE);
       const keys = await this.#keysOf(told.map(([tag]) => tag));
       const changes = told.map(([, set], index) => {
-        return { op: "patch", key: keys[index]!, patch: { set }, ttl: LIFE_SECONDS } as const;
+        const ttl = set.seen === undefined ? LIFE_SECONDS : SEEN_SECONDS;
+        return { op: "patch", key: keys[index]!, patch: { set }, ttl } as const;
       });
       (await this.#store.tags.batch(changes)).forEach(tagIn);
       // A tag that was invalidated again meanwhile is sent again.

@@ -11,7 +11,7 @@ import { type HutchClient, json, type Metadata, RequestError } from "../../clien
 import { withoutAdvice } from "../../base/text/repeat-advice.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { parseInstant, rfc3339 } from "../../base/text/dates.ts";
-import { KEEP_SIBLINGS, newest, plainBucket, type PlainBucket } from "../newest.ts";
+import { KEEP_SIBLINGS, newest, OVERWRITE, plainBucket, type PlainBucket } from "../newest.ts";
 import { refuseLostOptions } from "../obeyed-options.ts";
 
 export const KEY_BYTES_MAX: number = 512;
@@ -152,8 +152,7 @@ export class KvNamespace {
       expiration === undefined || ttl !== undefined ? undefined : instantOf(expiration);
     await asKv("PUT", () =>
       this.#bucket.put(key, bytesOf(value), {
-        // KV has no contexts: the last write wins.
-        context: "",
+        ...OVERWRITE,
         ttl,
         expiresAt,
         metadata: storedMetadata,

@@ -109,15 +109,7 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     operations: ["write"],
     values: ["CRDT"],
-    interfaces: [
-      "REST",
-      "batch",
-      "import/export",
-      "unstorage",
-      "hutch/unstorage",
-      "hutch/client",
-      "hutch/workers",
-    ],
+    interfaces: ["REST", "batch", "import/export", "hutch/client"],
     outcome: "wrong-type",
     reason:
       "No `PATCH` could change the result. Use `replace`, or ask for a plain value with `X-Replace-Crdt`.",
