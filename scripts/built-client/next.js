@@ -52,6 +52,7 @@ import { bytes } from "./client.js";
 function newest(siblings) {
   return siblings.reduce((a, b) => b.hlc > a.hlc ? b : a);
 }
+var OVERWRITE = { context: "", replaceCrdt: true };
 function plainBucket(client, name) {
   const codec = bytes();
   return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
@@ -154,7 +155,7 @@ class SharedStore {
         return;
       writes.sent = own;
       try {
-        await entries.put(key, entry, { context: "", ttl });
+        await entries.put(key, entry, { ...OVERWRITE, ttl });
       } catch (thrown) {
         if (thrown instanceof HutchError && thrown.retry === "no" && writes.sent === own)
           await entries.delete(key, { context: "" });
@@ -180,6 +181,7 @@ class SharedStore {
 // src/adapters/next/built-pages.ts
 var PAGE_KINDS = ["APP_PAGE", "APP_ROUTE", "PAGES"];
 var CONFIRM_EVERY_MS = 86400000;
+var DATED_MS_MIN = 1672531200000;
 
 class BuiltPages {
   #store;
@@ -194,7 +196,8 @@ class BuiltPages {
     if (this.#server.fs === undefined || !PAGE_KINDS.includes(context.kind ?? ""))
       return null;
     const store = this.#store;
-    return store.ask(() => store.world.builtPage(this.#server, key, context), null);
+    const page = await store.ask(() => store.world.builtPage(this.#server, key, context), null);
+    return page?.lastModified === 0 ? { ...page, lastModified: 1 } : page;
   }
   async has(key, context) {
     for (const kind of PAGE_KINDS)
@@ -205,7 +208,14 @@ class BuiltPages {
   tagOf(name) {
     return `hutch-built/${name}`;
   }
-  async isKnown(name, builtMs, invalidated) {
+  tagsOf({ build, name }, builtMs) {
+    return builtMs < DATED_MS_MIN ? [this.tagOf(name), tagOfBuild(build)] : [this.tagOf(name)];
+  }
+  async isKnown({ build, name }, builtMs, invalidated) {
+    if (builtMs < DATED_MS_MIN && invalidated.validMs === 0) {
+      await this.#tags.noteFirstUse(tagOfBuild(build));
+      return true;
+    }
     const ageMs = this.#store.world.nowMs() - Math.max(builtMs, invalidated.validMs);
     if (ageMs >= 1000 * LIFE_SECONDS)
       return false;
@@ -214,6 +224,9 @@ class BuiltPages {
       await this.#tags.confirm(this.tagOf(name));
     return true;
   }
+}
+function tagOfBuild(build) {
+  return `hutch-build/${build}`;
 }
 
 // src/adapters/next/page-cache.ts
@@ -240,18 +253,20 @@ class PageCache {
   }
   async #find(key, context) {
     const isFetch = context.kind === "FETCH";
-    const [kind, name] = await this.#placeOf(key, isFetch);
-    const stored = await this.#store.read(kind, name);
+    const place = await this.#placeOf(key, isFetch);
+    const stored = await this.#store.read(place.kind, place.name);
     const isBuilt = stored === undefined;
     const found = isBuilt ? await this.#built.read(key, context) : { ...stored.head, value: valueOf(stored) };
     if (found === null)
       return null;
     const { lastModified, value, cacheControl } = found;
     const tags = isFetch ? [...context.tags ?? [], ...context.softTags ?? []] : tagsOf(value);
-    const invalidated = await this.#tags.read(isBuilt ? [...tags, this.#built.tagOf(name)] : tags);
+    if (isBuilt)
+      tags.push(...this.#built.tagsOf(place, lastModified));
+    const invalidated = await this.#tags.read(tags);
     if (lastModified <= invalidated.expiredMs)
       return null;
-    if (isBuilt && !await this.#built.isKnown(name, lastModified, invalidated))
+    if (isBuilt && !await this.#built.isKnown(place, lastModified, invalidated))
       return null;
     const entry = { lastModified, value, cacheControl };
     return lastModified <= invalidated.staleMs ? this.#stale(entry, isFetch) : entry;
@@ -262,7 +277,7 @@ class PageCache {
     const seconds = cacheControl?.expire ?? LIFE_SECONDS;
     const prepare = async (write) => {
       const entry = pack(entryOf({ lastModified, value, cacheControl }));
-      const [kind, name] = await this.#placeOf(key, isFetch);
+      const { kind, name } = await this.#placeOf(key, isFetch);
       if (!isFetch && await this.#built.has(key, context)) {
         if (this.#unread.has(key))
           return;
@@ -288,7 +303,10 @@ class PageCache {
     };
   }
   async #placeOf(key, isFetch) {
-    return isFetch ? ["fetch", key] : ["page", `${await this.#build()}/${key}`];
+    if (isFetch)
+      return { kind: "fetch", build: "", name: key };
+    const build = await this.#build();
+    return { kind: "page", build, name: `${build}/${key}` };
   }
   async #build() {
     const { fs, serverDistDir } = this.#server;
@@ -336,6 +354,7 @@ function valueOf({ head: { value, bytesIn }, parts }) {
 // src/adapters/next/tags.ts
 var TAGS_AT_ONCE = 1000;
 var UNTOLD_MAX = 1e5;
+var SEEN_SECONDS = 10 * 365 * 86400;
 
 class Tags {
   #store;
@@ -354,6 +373,9 @@ class Tags {
   }
   confirm(tag) {
     return this.#change([tag], { valid: this.#store.world.nowMs() });
+  }
+  noteFirstUse(tag) {
+    return this.#change([tag], { seen: this.#store.world.nowMs() });
   }
   async #change(tags, change) {
     for (const tag of tags)
@@ -375,10 +397,10 @@ class Tags {
     for (let start = 0;start < tags.length; start += TAGS_AT_ONCE) {
       const keys = await this.#keysOf(tags.slice(start, start + TAGS_AT_ONCE));
       for (const result of await this.#store.tags.batch(keys.map((key) => ({ op: "get", key })))) {
-        const { expired = 0, stale = 0, end = Infinity, valid = 0 } = tagIn(result);
+        const { expired = 0, stale = 0, end = Infinity, valid = 0, seen = 0 } = tagIn(result);
         expiredMs = Math.max(expiredMs, expired, end <= nowMs ? stale : 0);
         staleMs = Math.max(staleMs, stale);
-        validMs = Math.max(validMs, valid);
+        validMs = Math.max(validMs, valid, seen);
       }
     }
     return { expiredMs, staleMs, validMs };
@@ -388,7 +410,8 @@ class Tags {
       const told = [...this.#untold].slice(0, TAGS_AT_ONCE);
       const keys = await this.#keysOf(told.map(([tag]) => tag));
       const changes = told.map(([, set], index) => {
-        return { op: "patch", key: keys[index], patch: { set }, ttl: LIFE_SECONDS };
+        const ttl = set.seen === undefined ? LIFE_SECONDS : SEEN_SECONDS;
+        return { op: "patch", key: keys[index], patch: { set }, ttl };
       });
       (await this.#store.tags.batch(changes)).forEach(tagIn);
       for (const [tag, change] of told)

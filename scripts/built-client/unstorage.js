@@ -22,6 +22,7 @@ function newest(siblings) {
   return siblings.reduce((a, b) => b.hlc > a.hlc ? b : a);
 }
 var KEEP_SIBLINGS = { writeBack: false };
+var OVERWRITE = { context: "", replaceCrdt: true };
 function plainBucket(client, name) {
   const codec = bytes();
   return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
@@ -87,7 +88,7 @@ function hutchDriver(options) {
   const put = async (key, value, item) => {
     refuseLostOptions(item, ["ttl"], "store", "setItem()");
     const ttl = item?.ttl ?? options.ttl;
-    await bucket.put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl }).catch(throwWithoutAdvice);
+    await bucket.put(pathOf(key), value, { ...OVERWRITE, ttl: ttl === 0 ? undefined : ttl }).catch(throwWithoutAdvice);
   };
   return {
     name: "hutch",

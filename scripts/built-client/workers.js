@@ -61,6 +61,7 @@ function newest(siblings) {
   return siblings.reduce((a, b) => b.hlc > a.hlc ? b : a);
 }
 var KEEP_SIBLINGS = { writeBack: false };
+var OVERWRITE = { context: "", replaceCrdt: true };
 function plainBucket(client, name) {
   const codec = bytes();
   return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
@@ -150,7 +151,7 @@ class KvNamespace {
     const storedMetadata = metadata === undefined || metadata === null ? undefined : { [METADATA]: json().encode(metadata) };
     const expiresAt = expiration === undefined || ttl !== undefined ? undefined : instantOf(expiration);
     await asKv("PUT", () => this.#bucket.put(key, bytesOf(value), {
-      context: "",
+      ...OVERWRITE,
       ttl,
       expiresAt,
       metadata: storedMetadata

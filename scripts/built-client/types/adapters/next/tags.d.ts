@@ -6,7 +6,7 @@ import { type SharedStore } from "./shared-store.js";
 export interface Invalidated {
 	readonly expiredMs: number;
 	readonly staleMs: number;
-	/** The latest `confirm` among them. */
+	/** The latest `confirm` or `noteFirstUse` among them. */
 	readonly validMs: number;
 }
 export declare class Tags {
@@ -17,6 +17,7 @@ export declare class Tags {
 		readonly expire?: number | undefined;
 	}): Promise<void>;
 	confirm(tag: string): Promise<void>;
+	noteFirstUse(tag: string): Promise<void>;
 	/** Throws if a node does not respond. */
 	read(tags: readonly string[]): Promise<Invalidated>;
 }
