@@ -122,8 +122,12 @@ export const WATCHING_DECODERS: readonly Decoder[] = [
     name: "marker of a watch",
     covers: ["cluster/whole-buckets/watching/marker.ts parse"],
     valid: fc
-      .tuple(time, fc.array(fc.tuple(nodeId, time), { maxLength: 3 }))
-      .map(([ms, behind]) => utf8(`${new Marker(ms, new Map(behind))}`)),
+      .tuple(
+        time,
+        fc.array(fc.tuple(nodeId, time), { maxLength: 3 }),
+        fc.constantFrom("", "0123abcd"),
+      )
+      .map(([ms, behind, cluster]) => utf8(`${new Marker(ms, new Map(behind), cluster)}`)),
     decode: (input) => {
       const text = utf8Text(input);
       return text === undefined ? REFUSED : Marker.parse(text);

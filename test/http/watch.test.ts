@@ -49,7 +49,7 @@ describe.each(WAYS)("GET /v1/watch/{bucket} %s", (_way, reached) => {
     expect(response.headers.get("x-accel-buffering")).toBe("no");
     const [change, id, ready] = (await textUpTo(response, /event: ready[^]*\n\n/)).split("\n\n");
     expect(change).toMatch(/^event: change\ndata: \{"key":"a","etag":"\\"/);
-    expect(id).toBe(`id: ${f.clock.wallMs()}`);
+    expect(id).toMatch(new RegExp(`^id: ${f.clock.wallMs()}@[0-9a-f]{8}$`));
     expect(ready).toBe(`event: ready\ndata: {}\n${id}`);
   });
 
@@ -111,7 +111,7 @@ describe.each(WAYS)("GET /v1/watch/{bucket} %s", (_way, reached) => {
     const lines = (await textUpTo(response, /"ready":.*\n/)).trim().split("\n");
     expect(lines.map((line) => JSON.parse(line))).toEqual([
       expect.objectContaining({ key: "a", value: "x" }),
-      { id: `${f.clock.wallMs()}` },
+      { id: expect.stringMatching(`^${f.clock.wallMs()}@[0-9a-f]{8}$`) },
       { ready: true },
     ]);
   });

@@ -1,9 +1,11 @@
 /** Mistakes of expiry events, and of watches in a layout change. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const FEED = "cluster/whole-buckets/watching/change-feed.ts";
 const COLLECTED = "cluster/whole-buckets/watching/collected-history.ts";
 const MOVED = "cluster/whole-buckets/watching/moved-records.ts";
+const WATCHING_TEST = "cluster/whole-buckets/watching/watching.test.ts";
 
 function bug(
   name: string,
@@ -73,6 +75,18 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
     "A new replica leaves out its records for a reader that was away, and although no replica stays.",
     "leave",
     [MOVED, "!former.includes(id) && 2 * staying.length > former.length", "true"],
+  ),
+  bugOfTest(
+    "foreign-marker-resumes",
+    "A watch resumes from a marker of another cluster, and its reader keeps keys that are gone.",
+    [WATCHING_TEST, "a marker of another cluster is too old, and a bare time is not"],
+    ["cluster/whole-buckets/watching/watching", 'marker.cluster !== ""', "false"],
+  ),
+  bugOfTest(
+    "marker-tagged-early",
+    "A node gives out markers that the previous release refuses, during a rolling upgrade.",
+    [WATCHING_TEST, "markers name their cluster only once the cluster version has risen"],
+    ["cluster/whole-buckets/watching/watched-nodes", "this.node.clusterVersion.isNewest", "true"],
   ),
   {
     name: "closed-gaps-outlast-layouts",

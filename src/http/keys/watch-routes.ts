@@ -95,7 +95,7 @@ function sinceOf(exchange: Exchange): Start {
 /** The position in the node's format: "" for now, "0" for all, else Unix ms or an id. */
 function startAt({ services }: Exchange, given = ""): Start {
   const text = given.trim();
-  if (text === "" || /^\d+(;|$)/.test(text)) return { since: text };
+  if (text === "" || /^\d+([;@]|$)/.test(text)) return { since: text };
   const agoMs = parseDurationMs(text);
   const wallMs = agoMs === undefined ? parseInstant(text) : services.clock.wallMs() - agoMs;
   if (wallMs !== undefined && wallMs > 0)

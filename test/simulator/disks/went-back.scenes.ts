@@ -286,7 +286,7 @@ const SCENARIOS: Readonly<Record<string, (name: string) => void>> = {
   "a clock step of a single node refuses the ids of the time that it has skipped": (name) => {
     const scene = new Scene(name, 1, {});
     const watcher = scene.watch(0, "0");
-    const skipped = `${Number(watcher.id) + 300_000}`;
+    const skipped = watcher.id.replace(/\d+/, (ms) => `${Number(ms) + 300_000}`);
     scene.sim.machines[0]!.clock.step(600_000);
     scene.run(STEP_ACCEPTED_AFTER_MS + 5000);
     ensure(!watcher.hasEnded, "the step has ended a watch");

@@ -10,7 +10,8 @@
  * - A marker follows all events that it covers. It does not advance past an unreadable key, or while most nodes are
  *   unreachable.
  * - A slow client has a bounded queue (`pending-keys.ts`), and delays no other. A client that is `gc-delay` behind has
- *   to start over, and so has one that may have seen a change which was lost since (`lost-history.ts`).
+ *   to start over, and so has one that may have seen a change which was lost since (`lost-history.ts`), or that
+ *   comes from another cluster (`marker.ts`).
  */
 import { HutchError } from "../../../base/errors.ts";
 import {
@@ -109,7 +110,7 @@ export class Watch implements WatchEvents {
           if (!this.#bucket.kind.isListable) return;
           hasMarker = true;
           watcher.unmarkedTicks = 0;
-          yield [{ kind: "marker", marker: watcher.marker.toString() }];
+          yield [{ kind: "marker", marker: this.#feed.nodes.textOf(watcher.marker) }];
         }
         if (watcher.pending.hasWaiting) {
           const events = await this.#readRound();

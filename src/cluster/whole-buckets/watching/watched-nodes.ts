@@ -1,5 +1,6 @@
 /** The cluster as the feeds see it: the changes on each node, the current state of a key, and the node's budgets. */
-import { concatBytes } from "../../../base/bytes.ts";
+import { concatBytes, hex } from "../../../base/bytes.ts";
+import { clusterTagOf } from "../../../base/cluster-tag.ts";
 import { Semaphore } from "../../../base/concurrency/semaphore.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 import { HutchError } from "../../../base/errors.ts";
@@ -27,7 +28,17 @@ import type { FeedCursor } from "./feed-cursor.ts";
 import { Marker } from "./marker.ts";
 
 export type NodeParts = NodeWith<
-  "id" | "config" | "parameters" | "clock" | "peers" | "cluster" | "buckets" | "view" | "nowMs"
+  | "id"
+  | "identity"
+  | "clusterVersion"
+  | "config"
+  | "parameters"
+  | "clock"
+  | "peers"
+  | "cluster"
+  | "buckets"
+  | "view"
+  | "nowMs"
 >;
 type ChangeEvent = Extract<WatchEvent, { readonly kind: "change" }>;
 
@@ -76,6 +87,7 @@ export interface KeyReads {
 
 export class WatchedNodes {
   readonly node: NodeParts;
+  readonly clusterTag: string;
   readonly #feed: ChangeFeed;
   readonly #reads: KeyReads;
   readonly listing: Listing;
@@ -89,6 +101,7 @@ export class WatchedNodes {
 
   constructor(node: NodeParts, feed: ChangeFeed, reads: KeyReads, listing: Listing) {
     this.node = node;
+    this.clusterTag = clusterTagOf(hex(node.identity.clusterId));
     this.#feed = feed;
     this.#reads = reads;
     this.listing = listing;
@@ -106,6 +119,12 @@ export class WatchedNodes {
   /** Precedes all future changes, also on a node whose clock is `drift-max` behind. */
   get markerOfNow(): Marker {
     return new Marker(this.nowMs - this.node.config.driftMaxMs, new Map());
+  }
+
+  /** For a client. It may resume on a node of the previous release, which refuses a marker with a tag. */
+  textOf({ ms, exceptions }: Marker): string {
+    const cluster = this.node.clusterVersion.isNewest ? this.clusterTag : "";
+    return new Marker(ms, exceptions, cluster).toString();
   }
 
   /** Tombstones older than this may be garbage-collected. */

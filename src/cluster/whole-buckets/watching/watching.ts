@@ -48,7 +48,7 @@ export class Watching {
   }
 
   get markerOfNow(): string {
-    return this.#nodes.markerOfNow.toString();
+    return this.#nodes.textOf(this.#nodes.markerOfNow);
   }
 
   /** Throws `bad-request` and `too-old`. */
@@ -70,6 +70,11 @@ export class Watching {
 
   #markerOf(since: string): Marker {
     const marker = Marker.parse(since);
+    if (marker.cluster !== "" && marker.cluster !== this.#nodes.clusterTag)
+      throw new HutchError(
+        "too-old",
+        "Cannot watch since that id: it is of another cluster; use 0 for everything that is stored",
+      );
     const { gcDelayMs, driftMaxMs } = this.#nodes.node.config;
     const agoMs = this.#nodes.nowMs - marker.ms;
     if (agoMs < -driftMaxMs)

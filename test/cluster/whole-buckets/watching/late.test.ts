@@ -53,7 +53,7 @@ function read(watch) {
     for await (const events of watch)
       for (const { key, marker } of events) {
         if (key !== undefined) seen.keys.add(utf8Text(key));
-        if (marker !== undefined) seen.markerMs = Number(marker);
+        if (marker !== undefined) seen.markerMs = Marker.parse(marker).ms;
       }
   })();
   return seen;

@@ -1,6 +1,7 @@
 /** Since when somebody can be told, and what. */
 import { expect, test } from "bun:test";
 import { EMPTY_BYTES } from "../../../../src/base/bytes.ts";
+import { VERSIONS } from "../../../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { listen } from "../../../support/listen.ts";
 import { Reader } from "./watch.scenes.ts";
@@ -66,5 +67,52 @@ test("a watch follows and catches up with a node behind a broken link", () => {
   cluster.world.run(3000);
   expect(resuming.events).toHaveLength(20);
   // No node counts as away.
-  for (const { marker } of [staying, resuming]) expect(marker).toMatch(/^\d+$/);
+  for (const { marker } of [staying, resuming]) expect(marker).toMatch(/^\d+@\w+$/);
+});
+
+function markerAt(cluster: SimCluster, node: number, since = ""): string {
+  const reader = new Reader(cluster);
+  reader.marker = since;
+  reader.connect(node);
+  cluster.world.run(2000);
+  reader.disconnect();
+  expect(reader.failure).toBe("");
+  return reader.marker;
+}
+
+test("a marker of another cluster is too old, and a bare time is not", () => {
+  const [lost, next] = ["lost", "next"].map((seed) => new SimCluster(seed, { nodes: 3 }).form());
+  const [foreign, own] = [markerAt(lost, 0), markerAt(next, 0)];
+  const [time, tag] = own.split("@");
+  const statusOf = (query, headers = {}) => {
+    const request = new Request(`http://localhost/v1/watch/b${query}`, { headers });
+    return next.world.runUntil(next.ask(1, request, async (response) => response)).status;
+  };
+  const statusesOf = (id) => [
+    statusOf(`?since=${encodeURIComponent(id)}`, { Accept: "application/x-ndjson" }),
+    statusOf("?since=0", { "Last-Event-ID": id }),
+    statusOf(`?last-event-id=${id}`),
+  ];
+  const withException = `${time};${"0".repeat(16)}=${time}`;
+  const dismissed = lost.node(0).inside.cluster.clients.listings.markerOfNow;
+  for (const id of [foreign, dismissed, foreign.replace(/\d+/, withException)])
+    expect(statusesOf(id)).toEqual([410, 410, 410]);
+  for (const id of [own, time, withException, `${withException}@${tag}`])
+    expect(statusesOf(id)).toEqual([200, 200, 200]);
+  expect(markerAt(next, 2, time)).toEndWith(`@${tag}`);
+});
+
+test("markers name their cluster only once the cluster version has risen", () => {
+  let older = "n3";
+  const ports = ({ name }) => ({
+    parameters: name === older ? { announcedVersion: VERSIONS.min } : {},
+  });
+  const cluster = new SimCluster("upgraded", { nodes: 3, ports }).form();
+  const marker = markerAt(cluster, 0);
+  expect(marker).toMatch(/^\d+$/);
+  cluster.crash(2);
+  older = "";
+  cluster.restart(2);
+  cluster.world.run(20_000);
+  expect(markerAt(cluster, 2, marker)).toMatch(/^\d+@\w+$/);
 });
