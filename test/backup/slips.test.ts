@@ -1,5 +1,6 @@
 /** An operator strays from the runbook of docs/backup.md. Each slip is harmless, or the output shows the way back. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { hutch } from "../harness/node-process.ts";
 import { expectExit, Site, type Store } from "./fixture.ts";
 
 const site = new Site();
@@ -104,4 +105,45 @@ test("the backup of a half restored successor is chosen with a warning", async (
   for (const one of [store, successor]) await one.save(series, "--keep", "2", "--bucket", "x,y");
   const { stderr } = await successor.run("snapshot", "restore", series, "--yes");
   expect(stderr).toContain("of an earlier cluster has 3");
+});
+
+test("the steps for a bucket that an application has written first end with the saved kind", async () => {
+  const [target, series] = [await site.node(), site.path("kinds")];
+  await store.setBucket("limits", { cache: { bytesMax: "16MiB" }, ttl: 60 });
+  await store.setBucket("state", { strong: true, ttl: 3600 });
+  for (const path of ["state/ann", "plain/ann"]) await store.put(path, "saved");
+  const save = () => store.save(series, "--incremental", "--bucket", "limits,plain,state");
+  await save();
+  await store.put("plain/bob", "saved");
+  await save();
+  await target.patch("limits/ann", { increment: 1 });
+  await target.put("state/ann", "early");
+  await target.setBucket("plain", { strong: true });
+  await target.put("plain/ann", "early");
+
+  const { stderr } = expectExit(await target.run("snapshot", "restore", series, "--yes"), 78);
+  // The steps name the point that was chosen.
+  await store.put("plain/eve", "later");
+  await save();
+  const [limits, plain, state] = stderr
+    .split("Cannot restore into")
+    .slice(1)
+    .map((text) => text.match(/(?<=^ {2})\w.*/gm)!);
+  const follow = async (step: string) => {
+    const words = [...step.split(" ").slice(1), "--yes"];
+    // A step without the --url of the restore would go to the source.
+    const environment = { XDG_STATE_HOME: site.stateHome, HUTCH_URL: store.url };
+    expectExit(await hutch(words, { environment }), 0);
+  };
+  for (const steps of [limits, plain]) for (const step of steps.slice(0, -1)) await follow(step);
+  expect(state[1]).toContain("wait until their tombstones are collected");
+  await follow(state.at(-1)!.replace("NAME", "state-2"));
+
+  for (const name of ["limits", "plain", "state-2"])
+    expect(await target.properties(name)).toEqual(await store.properties(name.replace("-2", "")));
+  await target.patch("limits/ann", { increment: 1 });
+  const counter = await target.ask("GET /v1/kv/limits/ann");
+  expect([await counter.text(), counter.headers.has("X-Expires-At")]).toEqual(["1", true]);
+  expect(await target.bodies("plain")).toEqual({ ann: "saved", bob: "saved" });
+  expect(await target.bodies("state-2")).toEqual({ ann: "saved" });
 });

@@ -12,7 +12,21 @@ import { withRetries } from "../transfer/with-retries.ts";
 import type { NamedBucket } from "../format/manifest.ts";
 import { takesProperties } from "./restore-route.ts";
 
-/** Returns the properties that `target` has now. Rejects with `bucket-not-empty` if it is of another kind. */
+/** The bucket in the cluster is of another kind than the saved one, and cannot take that kind. */
+export class OtherKindError extends HutchError {
+  /** The tombstones of an ordinary bucket keep it from becoming strong (`continues-timeline.ts`). */
+  readonly mustAwaitCollection: boolean;
+
+  constructor(target: string, here: BucketProperties, saved: BucketProperties) {
+    super(
+      "bucket-not-empty",
+      `Cannot restore into bucket "${target}": it is ${kindOf(here)} here and ${kindOf(saved)} in the backup`,
+    );
+    this.mustAwaitCollection = saved.strong && !here.cache;
+  }
+}
+
+/** Returns the properties that `target` has now. Rejects with `OtherKindError`. */
 export async function restoreProperties(
   client: Client,
   bucket: NamedBucket,
@@ -23,9 +37,13 @@ export async function restoreProperties(
   const properties = restorableOf(bucket);
   const path = `/v1/restore/${target}?until=${savedMs}`;
   const patch = (): Promise<unknown> => client.ask("PATCH", path, properties);
-  const here = (await withRetries(patch, "trying again")) as BucketProperties; // by the node's contract
   const saved = { ...DEFAULT_BUCKET_PROPERTIES, ...properties };
-  if (kindOf(here) !== kindOf(saved)) throw otherKind(target, here, saved);
+  const here = (await withRetries(patch, "trying again").catch(async (error: unknown) => {
+    if (!(error instanceof HutchError) || error.code !== "bucket-not-empty") throw error;
+    const kept = await propertiesOf(client, target);
+    throw kindOf(kept) === kindOf(saved) ? error : new OtherKindError(target, kept, saved);
+  })) as BucketProperties; // by the node's contract
+  if (kindOf(here) !== kindOf(saved)) throw new OtherKindError(target, here, saved);
   if (links.length > 0 && here.links.length === 0)
     observer.note(
       `bucket ${target} was linked to ${visible(links.join(", "))}; \`hutch link\` links it again`,
@@ -51,8 +69,7 @@ export async function previewProperties(
   target: string,
   savedMs: number,
 ): Promise<BucketProperties> {
-  const path = `/v1/buckets/${target}`;
-  const here = (await withRetries(() => client.json(path))) as BucketProperties; // by the node's contract
+  const here = await propertiesOf(client, target);
   const properties = restorableOf(bucket);
   const differences = differencesOf(here, properties);
   const isTaking =
@@ -62,7 +79,7 @@ export async function previewProperties(
     const isSet =
       Boolean(here.cache) || (here.strong && here.kindChosen !== false) || isTaking === false;
     if (isSet || (await withRetries(() => isTaken(client, target))))
-      throw otherKind(target, here, bucket);
+      throw new OtherKindError(target, here, bucket);
   }
   // An operator stops the writers with `readOnly` before a rollback.
   const notable = differences.filter(({ name }) => name !== "readOnly");
@@ -118,11 +135,8 @@ async function isTaken(client: Client, bucket: string): Promise<boolean> {
   return (await client.list(bucket, { limit: 1 })).keys.length > 0;
 }
 
-function otherKind(target: string, here: BucketProperties, saved: BucketProperties): HutchError {
-  return new HutchError(
-    "bucket-not-empty",
-    `Cannot restore into bucket "${target}": it is ${kindOf(here)} here and ${kindOf(saved)} in the backup`,
-  );
+async function propertiesOf(client: Client, bucket: string): Promise<BucketProperties> {
+  return (await withRetries(() => client.json(`/v1/buckets/${bucket}`))) as BucketProperties; // by the node's contract
 }
 
 function kindOf({ strong, cache }: BucketProperties): string {

@@ -17,7 +17,12 @@ import {
   type BucketResult,
   isRefusal,
 } from "../../backup/restore/restore-bucket.ts";
-import { previewProperties, restoreProperties } from "../../backup/restore/restore-properties.ts";
+import {
+  OtherKindError,
+  previewProperties,
+  restoreProperties,
+} from "../../backup/restore/restore-properties.ts";
+import { stepsToSavedKind } from "./other-kind.ts";
 import { Preview } from "./restore-preview.ts";
 import { SavedKeys } from "../../backup/format/saved-keys.ts";
 import { parseSavedLine } from "../../backup/format/saved-line.ts";
@@ -37,6 +42,7 @@ export function applyPlan(plan: Plan, options: Options): Promise<Result> {
 
 class PlanRun {
   readonly #plan: Plan;
+  readonly #options: Options;
   readonly #isDryRun: boolean;
   readonly #listsAllKeys: boolean;
   readonly #client: Client;
@@ -44,6 +50,7 @@ class PlanRun {
 
   constructor(plan: Plan, options: Options, isDryRun: boolean) {
     this.#plan = plan;
+    this.#options = options;
     this.#isDryRun = isDryRun;
     this.#listsAllKeys = options["list"] === true;
     this.#client = connect(options, ANSWER_TIMEOUT_MS);
@@ -67,6 +74,7 @@ class PlanRun {
       } catch (error) {
         if (!isRefusal(error)) throw error;
         note(visible(error.message));
+        this.#advise(error, bucket);
         result.refused.push(bucket.saved.name);
       }
     }
@@ -81,7 +89,14 @@ class PlanRun {
     } catch (error) {
       if (!(error instanceof HutchError)) throw error;
       note(`hutch: warning: the cache ${cache.target} is not restored: ${visible(error.message)}`);
+      this.#advise(error, cache);
     }
+  }
+
+  #advise(error: HutchError, bucket: BucketPlan): void {
+    if (!(error instanceof OtherKindError)) return;
+    for (const step of stepsToSavedKind(error, bucket, this.#plan.backup, this.#options))
+      note(visible(step));
   }
 
   async #restoreBucket(
