@@ -35,11 +35,13 @@ const backup = deployCommands("Backups");
 const add = deployCommands("Add a machine");
 const renew = deployCommands("Renew certificates");
 const token = deployCommands("Change tokens or settings");
-const newToken = deployCommands("Replace a token");
 const newKey = deployCommands("Private key leaked", "docs/runbooks.md");
 const restore = deployCommands("Try a restore");
-const [sidecar, call] = ["./hutch sidecar", "curl "].map((words) =>
-  blockWith(blocksOf(pageText("docs/deploy.md")), words).lines.join("\n"),
+const commandsWith = (words: string): string =>
+  blockWith(blocksOf(pageText("docs/deploy.md")), words).lines.join("\n");
+const [sidecar, call] = ["./hutch sidecar", "curl "].map(commandsWith);
+const [addToken, switchToken, revokeToken] = ["--id app-2", "mv ", "token revoke"].map(
+  commandsWith,
 );
 const foundAgain = deployCommands("Rebuild after the loss of all disks");
 /** The drill on real systemd runs these blocks. */
@@ -112,7 +114,7 @@ afterAll(async () => {
 
 test("seven commands start three secured nodes, each at its first attempt", async () => {
   expect(blocksOf(pageText("docs/deploy.md"))).toHaveLength(
-    11 + DRILLED_ONLY.length + BY_HAND.length,
+    13 + DRILLED_ONLY.length + BY_HAND.length,
   );
   expect(install.split("\n")).toHaveLength(7);
   expect(await run(install)).toMatch(
@@ -208,13 +210,29 @@ test("a renewed certificate and a new token are loaded without a restart", async
   expect(read(0, "etc/hutch/cert.pem")).not.toBe(before[2]!);
 });
 
-test("the backup gets a new token, and the old one is refused", async () => {
-  await run(`cp deploy/operator/backup.token old.token\n${newToken}`);
+test("no node refuses the application or the backup while their tokens are replaced", async () => {
+  const forBoth = (step: string): string =>
+    step.replace(
+      /^.*\bapp\b.*$/gm,
+      (line) => `${line}\n${line.replaceAll(/\bapp\b/g, "backup").replace("read,write", "admin")}`,
+    );
+  const putAt = (index: number): string =>
+    `./hutch put demo/token x --url https://10.0.0.${index + 1}:${port}`;
+  // The first machine is installed before the second, so the two may differ.
+  const expectWrites = (file: string) => run(`. ./${file}; ${putAt(0)}; ${putAt(1)}`);
+  await run(`cp deploy/operator/app.env old.env; cp deploy/operator/backup.token old.token`);
+  await run(forBoth(addToken));
+  await expectWrites("old.env");
+  await run([..."bcd"].map(installOf).join("\n"));
+  await run(forBoth(switchToken));
+  await expectWrites("deploy/operator/app.env");
+  await run(forBoth(revokeToken));
+  await expectWrites("deploy/operator/app.env");
   await run(backup);
-  const old = await tryScript(
-    `${OPERATOR}; ./hutch status --url https://10.0.0.1:${port} --token-file old.token`,
-  );
-  expect([old.isOk, old.stderr]).toEqual([false, expect.stringContaining("not expired")]);
+  for (const old of [". ./old.env;", `${OPERATOR}; HUTCH_TOKEN=$(cat old.token)`]) {
+    const { isOk, stderr } = await tryScript(`${old} ${putAt(0)}`);
+    expect([isOk, stderr]).toEqual([false, expect.stringContaining("not expired")]);
+  }
 });
 
 test("after a leak, a machine has a new key, and the old authority is not trusted", async () => {
