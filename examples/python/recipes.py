@@ -33,7 +33,8 @@ def call(method, bucket, key, headers=None, route="kv64", allow=(), timeout=15, 
     raise requests.HTTPError(r.text, response=r)
 
 
-# Sessions. Each stores its user's generation, so one increment ends all of them, even one that is being created.
+# Sessions. Each stores its user's generation, so one increment ends all of them, even one that is being created
+# or saved. A save must write back the generation that the session has, and never the current one.
 
 def generation_of(tenant, user):
     r = call("GET", "state", f"{tenant}/generations/{user}", allow=[404])

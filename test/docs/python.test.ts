@@ -41,6 +41,30 @@ before = expiry()
 assert user_of("t", session) == "ann" and expiry() > before
 assert user_of("t", "x" * 300) is None
 
+# Requests that are still running save 20 sessions before, during and after the logout.
+ids = [log_in("t", "bob") for _ in range(20)]
+rounds, stopped = [0] * 4, threading.Event()
+def keep_saving(at):
+    keys = [f"t/sessions/{each}" for each in ids[at::4]]
+    loaded = {key: call("GET", "state", key).json() for key in keys}
+    while not stopped.is_set():
+        for key in keys:
+            call("PUT", "state", key, {"X-TTL": SESSION_TTL}, json={**loaded[key], "round": rounds[at]})
+        rounds[at] += 1
+savers = [threading.Thread(target=keep_saving, args=[at], daemon=True) for at in range(4)]
+for saver in savers:
+    saver.start()
+until(lambda: min(rounds) > 0)
+assert user_of("t", ids[0]) == "bob"
+log_out_everywhere("t", "bob")
+begun = list(rounds)
+until(lambda: all(now > then + 1 for now, then in zip(rounds, begun)))
+stopped.set()
+for saver in savers:
+    saver.join()
+assert [user_of("t", each) for each in ids] == [None] * 20
+assert user_of("t", session) == "ann" and user_of("t", log_in("t", "bob")) == "bob"
+
 call("DELETE", "state", lock.key)
 other = Lock("t", "long")
 assert other.acquire() and other.fencing_token > lock.fencing_token
