@@ -123,8 +123,8 @@ const TYPED = "input, textarea, select, [contenteditable]";
 
 interface Pages extends Loaded<ListAnswer> {
   readonly id: string;
-  /** Counts from 1. */
-  readonly number: number;
+  /** The number of the page, in words that say if the rows are still those of another one. */
+  readonly position: string;
   readonly next: (() => void) | undefined;
   readonly back: (() => void) | undefined;
 }
@@ -151,7 +151,8 @@ function usePages(at: KeysPlace, level: Level): Pages {
   });
   // Until the next page is here the one before stays, so the page does not jump while one types.
   const last = useRef({ bucket, value: page.value });
-  const before = last.current.bucket === bucket && page.isLoading ? last.current.value : undefined;
+  const isAwaited = page.value === undefined && page.error === "";
+  const before = last.current.bucket === bucket && isAwaited ? last.current.value : undefined;
   last.current = { bucket, value: page.value ?? before };
   const next = page.value?.cursor ?? "";
   const walk = (to: readonly string[]) => () => setWalked({ listId, cursors: to });
@@ -159,7 +160,7 @@ function usePages(at: KeysPlace, level: Level): Pages {
     ...page,
     id,
     value: last.current.value,
-    number: cursors.length + 1,
+    position: isAwaited ? `Loading page ${cursors.length + 1}…` : `Page ${cursors.length + 1}`,
     next: next === "" ? undefined : walk([...cursors, next]),
     back: cursors.length === 0 ? undefined : walk(cursors.slice(0, -1)),
   };
@@ -213,7 +214,7 @@ function Listing({ at, pages, openId, isCache, error }: ListingProps): preact.JS
           onKey={(key) => move({ key })}
         />
       )}
-      <Pager position={`Page ${pages.number}`} back={pages.back} next={pages.next} />
+      <Pager position={pages.position} back={pages.back} next={pages.next} />
     </section>
   );
 }
