@@ -1,5 +1,6 @@
 /** The dashboard: one page, drawn here. */
 import { render } from "preact";
+import { guardDrafts } from "./keys/editing.ts";
 import { live } from "./live/live.ts";
 import { Shell } from "./shell/shell.tsx";
 
@@ -8,4 +9,5 @@ if (root !== null) {
   root.replaceChildren();
   render(<Shell />, root);
   live.start();
+  guardDrafts();
 }

@@ -6,7 +6,7 @@
  */
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { encodeContent } from "../../client/values/content-encoding.ts";
-import type { NewValue, Sibling } from "./key-client.ts";
+import type { Expiry, NewValue, Sibling } from "./key-client.ts";
 import { mergedJson } from "./json-text.ts";
 import { checkCollection } from "./redis-collection.ts";
 import { unionOf } from "./line-diff.ts";
@@ -14,6 +14,8 @@ import { EDITED_BYTES_MAX, jsonOf } from "./value-text.ts";
 
 export interface Draft {
   readonly text: string;
+  /** The text is JSON that becomes a CRDT, which has no type, encoding or metadata. */
+  readonly isCrdt: boolean;
   readonly contentType: string;
   /** The content encoding; empty for none. */
   readonly contentEncoding: string;
@@ -25,6 +27,7 @@ export interface Draft {
 
 export const NEW_DRAFT: Draft = {
   text: "",
+  isCrdt: false,
   contentType: "text/plain",
   contentEncoding: "",
   meta: "",
@@ -45,9 +48,9 @@ export function textOf({ content }: Sibling): string {
 }
 
 export function draftOf(sibling: Sibling): Draft {
-  const { contentType, contentEncoding, meta } = sibling;
+  const { isMerged: isCrdt, contentType, contentEncoding, meta } = sibling;
   const text = textOf(sibling);
-  return { text, contentType, contentEncoding, meta: metaLines(meta), ttl: "keep" };
+  return { text, isCrdt, contentType, contentEncoding, meta: metaLines(meta), ttl: "keep" };
 }
 
 /** Such siblings are resolved into a CRDT. */
@@ -55,8 +58,13 @@ export function hasCrdt(siblings: readonly Sibling[]): boolean {
   return siblings.some(({ isMerged }) => isMerged);
 }
 
-/** The update that writes a whole value as a CRDT. */
+/**
+ * The update that writes a whole value as a CRDT.
+ *
+ * @throws Error if the text is not JSON
+ */
 export function replacementOf(json: string): string {
+  parsed(json, "a CRDT");
   return `{"replace": ${json}}`;
 }
 
@@ -75,6 +83,7 @@ export function mergedDraft(siblings: readonly Sibling[]): Draft {
   return {
     ...draftOf(newest),
     text: mergedText(values),
+    isCrdt: hasCrdt(values),
     meta: metaLines([...meta]),
     ttl: latestExpiry(values),
   };
@@ -110,15 +119,15 @@ function checkText({ text, contentType }: Draft): void {
   if (!/^utf-?8$/i.test(charset) && /[^\x00-\x7f]/.test(text))
     throw new Error(`Cannot save the text as "${contentType}": it is written in UTF-8`);
   if (!isJsonType(contentType)) return;
-  checkCollection(contentType.trim(), parsed(text, contentType));
+  checkCollection(contentType.trim(), parsed(text, `"${contentType}"`));
 }
 
-function parsed(text: string, contentType: string): unknown {
+function parsed(text: string, form: string): unknown {
   try {
     return JSON.parse(text);
   } catch (thrown) {
     const reason = thrown instanceof Error ? thrown.message : String(thrown);
-    throw new Error(`Cannot save the text as "${contentType}": it is not JSON: ${reason}`);
+    throw new Error(`Cannot save the text as ${form}: it is not JSON: ${reason}`);
   }
 }
 
@@ -140,15 +149,19 @@ export function metaOf(lines: string): Sibling["meta"] {
 export async function valueOfDraft(draft: Draft, context: string): Promise<NewValue> {
   checkText(draft);
   const { contentEncoding, contentType } = draft;
-  const ttl = draft.ttl.trim();
   return {
     bytes: await encodeContent(utf8(draft.text), contentEncoding),
     contentType: contentType.trim(),
     contentEncoding,
     metadata: Object.fromEntries(metaOf(draft.meta)),
-    ...(/^\d{4}-/.test(ttl) ? { expiresAt: ttl } : { ttl }),
+    ...expiryOfDraft(draft),
     context,
   };
+}
+
+export function expiryOfDraft(draft: Draft): Expiry {
+  const ttl = draft.ttl.trim();
+  return /^\d{4}-/.test(ttl) ? { expiresAt: ttl } : { ttl };
 }
 
 /** Returns the sibling unchanged, to replace all versions that the context covers. */

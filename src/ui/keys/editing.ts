@@ -1,11 +1,12 @@
 /**
  * The open editor of a key. A draft that the user has changed outlives its panel, so that it is there
- * again after a visit to another key or view, and after a token has expired.
+ * again after a visit to another key or view, and after a token has expired. A draft ends only when
+ * it has been saved, or when the user agrees.
  */
-import { useState } from "preact/hooks";
-import type { Attempts } from "./attempts.ts";
+import { useLayoutEffect, useState } from "preact/hooks";
+import { Attempts } from "./attempts.ts";
 import type { Draft } from "./draft.ts";
-import type { Version } from "./key-client.ts";
+import { type Version, isReplacement } from "./key-client.ts";
 
 export interface Editing {
   /** A whole value, or a partial update of a CRDT. */
@@ -14,36 +15,71 @@ export interface Editing {
   readonly hint: string;
   readonly initial: Draft;
   readonly draft: Draft;
-  /** What the page showed when the editor opened. Only the user may replace it with a later read. */
+  /** What the page showed when the editor opened, or what it has saved since. Only the user may choose a later read. */
   readonly base: Version;
   readonly attempts: Attempts;
 }
 
-/** One more drops the draft that was changed longest ago. */
-const DRAFTS_MAX = 100;
-
-/** By the path of the key. */
-const drafts = new Map<string, Editing>();
-
-export function forgetDrafts(): void {
-  drafts.clear();
-}
+/** By the path of the key: the editor on the page, and each changed draft. Only typing adds to them. */
+const editors = new Map<string, Editing>();
+/** Draws the panel that is on the page, which need not be the one that began a save. */
+let redraw: (() => void) | undefined;
 
 export function isChanged({ initial, draft }: Editing): boolean {
   return JSON.stringify(initial) !== JSON.stringify(draft);
 }
 
+/** Such a draft is saved only over its base. */
+export function replacesValue({ kind, draft }: Editing): boolean {
+  return kind === "value" || isReplacement(draft.text);
+}
+
+export function draftCount(): number {
+  return [...editors.values()].filter(isChanged).length;
+}
+
+export function forgetDrafts(): void {
+  editors.clear();
+}
+
+/** Makes the browser ask before it reloads or leaves a page with drafts. */
+export function guardDrafts(): void {
+  window.addEventListener("beforeunload", (event) => {
+    if (draftCount() > 0) event.preventDefault();
+  });
+}
+
+/** `undefined` closes the editor. */
+export function setEditing(path: string, editing: Editing | undefined): void {
+  if (editing === undefined) editors.delete(path);
+  else editors.set(path, editing);
+  redraw?.();
+}
+
+/**
+ * Closes the editor whose draft was saved, unless the user has typed on meanwhile.
+ *
+ * @param base the version that the next save replaces
+ */
+export function noteSaved(path: string, saved: Editing, base: Version): void {
+  const open = editors.get(path);
+  // The user has closed that editor, and may have opened another.
+  if (open?.attempts !== saved.attempts) return;
+  const next = { ...open, initial: saved.draft, base, attempts: new Attempts() };
+  setEditing(path, isChanged(next) ? next : undefined);
+}
+
 /** @param first the editor to start with if the key has no draft */
-export function useEditing(
-  path: string,
-  first: Editing | undefined,
-): readonly [Editing | undefined, (editing: Editing | undefined) => void] {
-  const [editing, show] = useState(drafts.get(path) ?? first);
-  const set = (next: Editing | undefined): void => {
-    drafts.delete(path);
-    if (next !== undefined && isChanged(next)) drafts.set(path, next);
-    if (drafts.size > DRAFTS_MAX) drafts.delete(drafts.keys().next().value!);
-    show(next);
-  };
-  return [editing, set];
+export function useEditing(path: string, first: Editing | undefined): Editing | undefined {
+  const [, draw] = useState({});
+  useLayoutEffect(() => {
+    redraw = () => draw({});
+    if (first !== undefined && !editors.has(path)) setEditing(path, first);
+    return () => {
+      redraw = undefined;
+      const open = editors.get(path);
+      if (open !== undefined && !isChanged(open)) editors.delete(path);
+    };
+  }, [path]);
+  return editors.get(path);
 }

@@ -9,6 +9,7 @@ import { type Editing, isChanged } from "./editing.ts";
 export interface EditorProps {
   readonly editing: Editing;
   readonly work: Work;
+  readonly mayHoldCrdts: boolean;
   /** Shown above the buttons. */
   readonly notice: ComponentChildren;
   readonly onDraft: (draft: Draft) => void;
@@ -20,6 +21,9 @@ export interface EditorProps {
 export function Editor(props: EditorProps): preact.JSX.Element {
   return props.editing.kind === "value" ? <ValueEditor {...props} /> : <ChangeEditor {...props} />;
 }
+
+const CRDT_HINT =
+  "Enter JSON: an integer, a list or an object. An empty list or object leaves no value. No metadata is kept.";
 
 function ValueEditor(props: EditorProps): preact.JSX.Element {
   const { draft } = props.editing;
@@ -35,7 +39,32 @@ function ValueEditor(props: EditorProps): preact.JSX.Element {
           onInput={({ currentTarget }) => change({ text: currentTarget.value })}
         />
       </label>
-      <div class="editor-fields">
+      {(props.mayHoldCrdts || draft.isCrdt) && (
+        <label class="editor-switch">
+          <input
+            type="checkbox"
+            checked={draft.isCrdt}
+            onChange={({ currentTarget }) => change({ isCrdt: currentTarget.checked })}
+          />
+          Store as a CRDT, which applications can PATCH
+        </label>
+      )}
+      {draft.isCrdt && <p class="soft">{CRDT_HINT}</p>}
+      <ValueFields editing={props.editing} change={change} />
+    </EditorForm>
+  );
+}
+
+interface ValueFieldsProps {
+  readonly editing: Editing;
+  readonly change: (part: Partial<Draft>) => void;
+}
+
+function ValueFields({ editing: { draft, base }, change }: ValueFieldsProps): preact.JSX.Element {
+  const withoutTtl = draft.isCrdt && base.kind !== "absent" ? "unchanged" : "bucket default";
+  return (
+    <div class="editor-fields">
+      {!draft.isCrdt && (
         <label class="field">
           Type
           <input
@@ -43,14 +72,16 @@ function ValueEditor(props: EditorProps): preact.JSX.Element {
             onInput={({ currentTarget }) => change({ contentType: currentTarget.value })}
           />
         </label>
-        <label class="field">
-          TTL
-          <input
-            value={draft.ttl}
-            placeholder="bucket default; 60s, 5m, 7d, keep, never"
-            onInput={({ currentTarget }) => change({ ttl: currentTarget.value })}
-          />
-        </label>
+      )}
+      <label class="field">
+        TTL
+        <input
+          value={draft.ttl}
+          placeholder={`${withoutTtl}; 60s, 5m, 7d, keep, never`}
+          onInput={({ currentTarget }) => change({ ttl: currentTarget.value })}
+        />
+      </label>
+      {!draft.isCrdt && (
         <label class="field field-wide">
           <span>
             Metadata, one <code>name: value</code> per line
@@ -62,8 +93,8 @@ function ValueEditor(props: EditorProps): preact.JSX.Element {
             onInput={({ currentTarget }) => change({ meta: currentTarget.value })}
           />
         </label>
-      </div>
-    </EditorForm>
+      )}
+    </div>
   );
 }
 

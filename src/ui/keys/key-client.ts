@@ -8,7 +8,7 @@
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors.ts";
 import { decodeContent } from "../../client/values/content-encoding.ts";
-import type { WriteOptions } from "../../client/values/types.ts";
+import type { WriteOptions, Written } from "../../client/values/types.ts";
 import type { SiblingJson } from "../../base/encoding/sibling-json.ts";
 import { etagIn, ifVersion } from "../../client/wire/etags.ts";
 import { bytesOf, listIn, readWritten } from "../../client/wire/readings.ts";
@@ -83,6 +83,18 @@ export function isSameVersion(one: Version, other: Version): boolean {
 }
 
 export type Condition = Pick<WriteOptions, "context" | "ifMatch" | "ifNoneMatch">;
+
+export type Expiry = Pick<WriteOptions, "ttl" | "expiresAt">;
+
+/** An update of a CRDT. */
+export interface Change extends Expiry {
+  readonly json: string;
+}
+
+/** Whether the update is a whole value. */
+export function isReplacement(json: string): boolean {
+  return "replace" in Object(attempt(SyntaxError, () => JSON.parse(json)));
+}
 
 export interface NewValue extends Omit<WriteOptions, "consistency" | "timeoutMs" | "signal"> {
   /** As they are to be stored. */
@@ -188,7 +200,7 @@ async function siblingOf(json: SiblingJson, pathOf: PathOf): Promise<Sibling> {
   };
 }
 
-/** One key of a bucket, with the requests that the views make for it. The write methods return `X-Acks`. */
+/** One key of a bucket, with the requests that the views make for it. */
 export class KeyOfBucket {
   readonly bucket: string;
   readonly key: StoredKey;
@@ -234,38 +246,35 @@ export class KeyOfBucket {
     return { context, ...ifVersion({ key: labelOf(this.key), etag: version.etag, context }) };
   }
 
-  put({ bytes, ...options }: NewValue, level: Level, sent = firstAttempt()): Promise<string> {
+  put({ bytes, ...options }: NewValue, level: Level, sent = firstAttempt()): Promise<Written> {
     const contentType = options.contentType || "application/octet-stream";
     return this.#write("PUT", { ...options, contentType }, level, sent, bytes);
   }
 
   /**
-   * Applies a CRDT update, given as JSON. It merges with other updates, but brings back no key that is gone. A whole
-   * value replaces only the version `base`.
+   * An update merges with other updates, but brings back no key that is gone. A whole value replaces only the
+   * version `base`.
    */
-  patch(change: string, base: Version, level: Level, sent = firstAttempt()): Promise<string> {
-    const isWhole = "replace" in Object(attempt(SyntaxError, () => JSON.parse(change)));
-    const condition = isWhole ? { ...this.conditionOn(base), context: "" } : { ifMatch: "*" };
-    return this.#write(
-      "PATCH",
-      { contentType: "application/json", ...condition },
-      level,
-      sent,
-      change,
-    );
+  patch(change: Change, base: Version, level: Level, sent = firstAttempt()): Promise<Written> {
+    const { json, ...expiry } = change;
+    const condition = isReplacement(json)
+      ? { ...this.conditionOn(base), context: "" }
+      : { ifMatch: "*" };
+    const options = { contentType: "application/json", ...expiry, ...condition };
+    return this.#write("PATCH", options, level, sent, json);
   }
 
-  delete(condition: Condition, level: Level): Promise<string> {
+  delete(condition: Condition, level: Level): Promise<Written> {
     return this.#write("DELETE", condition, level, firstAttempt());
   }
 
-  async #write(
+  #write(
     method: "PUT" | "PATCH" | "DELETE",
     options: WriteOptions,
     level: Level,
     { idempotencyKey, isFirst }: Attempt,
     body?: Uint8Array | string,
-  ): Promise<string> {
+  ): Promise<Written> {
     const headers = {
       ...writeHeaders({ ...options, ...consistencyOf(level), idempotencyKey }),
       ...(method === "PATCH" && { Prefer: "return=minimal" }),
@@ -277,6 +286,6 @@ export class KeyOfBucket {
       hasNewKey: isFirst,
       ...(body !== undefined && { body }),
     };
-    return (await client.exchange(request, (answer) => readWritten(answer, ""))).acks;
+    return client.exchange(request, (answer) => readWritten(answer, ""));
   }
 }

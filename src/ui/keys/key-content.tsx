@@ -5,16 +5,8 @@ import { Fact } from "../parts/fact.tsx";
 import { Failure } from "../parts/work.tsx";
 import { Attempts } from "./attempts.ts";
 import { fileNameOf } from "./download.ts";
-import {
-  type Draft,
-  NEW_DRAFT,
-  draftOf,
-  hasCrdt,
-  isEditable,
-  mergedDraft,
-  replacementOf,
-} from "./draft.ts";
-import { type Editing, useEditing } from "./editing.ts";
+import { type Draft, NEW_DRAFT, draftOf, isEditable, mergedDraft } from "./draft.ts";
+import { type Editing, isChanged, replacesValue, setEditing, useEditing } from "./editing.ts";
 import { Editor } from "./editor.tsx";
 import {
   type Found,
@@ -34,6 +26,10 @@ import { Button } from "../parts/button.tsx";
 
 export interface KeyContentProps extends Writer {
   readonly reading: KeyReading;
+  /** A newer reading is on its way. */
+  readonly isReading: boolean;
+  /** False if the bucket is known to be of a kind without CRDTs. */
+  readonly mayHoldCrdts: boolean;
   /** An absent key starts in the editor. */
   readonly isNew: boolean;
   /** "" if the key can be written. */
@@ -44,8 +40,7 @@ export interface KeyContentProps extends Writer {
 const MERGE_HINT =
   "This value combines all siblings. If they differ in a field, the newest sibling wins.";
 const CHANGE_HINT =
-  "This value is a CRDT. Enter a partial update, which merges with concurrent updates, " +
-  'or a whole value as {"replace": VALUE}.';
+  "This value is a CRDT. Enter a partial update, which merges with concurrent updates.";
 
 function editingOf(base: Version, title: string, initial: Draft, hint = ""): Editing {
   return { kind: "value", title, hint, initial, draft: initial, base, attempts: new Attempts() };
@@ -53,11 +48,8 @@ function editingOf(base: Version, title: string, initial: Draft, hint = ""): Edi
 
 function mergeEditing(base: Version, siblings: readonly Sibling[]): Editing {
   const draft = mergedDraft(siblings);
-  const title = "Merge the siblings";
   const hint = `${MERGE_HINT} The expiry is the latest of theirs: ${draft.ttl}.`;
-  if (!hasCrdt(siblings)) return editingOf(base, title, draft, hint);
-  const change = { ...NEW_DRAFT, text: replacementOf(draft.text) };
-  return { ...editingOf(base, title, change, hint), kind: "change" };
+  return editingOf(base, "Merge the siblings", draft, hint);
 }
 
 function firstEditing({ isNew, reading }: KeyContentProps): Editing | undefined {
@@ -66,55 +58,65 @@ function firstEditing({ isNew, reading }: KeyContentProps): Editing | undefined 
 }
 
 export function KeyContent(props: KeyContentProps): preact.JSX.Element {
-  const { stored, reading, whyReadOnly, work, onReload } = props;
-  const [kept, setEditing] = useEditing(stored.path, firstEditing(props));
+  const { stored, reading, isReading, mayHoldCrdts, whyReadOnly, work, onReload } = props;
+  const kept = useEditing(stored.path, firstEditing(props));
+  const edit = (next: Editing | undefined): void => setEditing(stored.path, next);
   const mayWrite = whyReadOnly === "";
   const editing = mayWrite ? kept : undefined;
-  const [deleting, setDeleting] = useState<Version>();
+  const [deleting, setDeleting] = useState<KeyReading>();
   const siblings = reading.kind === "found" ? reading.siblings : [];
-  const { isBusy, failed, done } = work;
+  const { isBusy, failed } = work;
   const { keep, save, remove } = writesOf(props);
-  const merge = (): void => setEditing(mergeEditing(reading, siblings));
-  const saveOn = (open: Editing, base: Version): void =>
-    void save(open, base).then((isDone) => isDone && setEditing(undefined));
+  const onDelete = (): void => setDeleting(reading);
   return (
     <>
       {editing === undefined && <Failure words={failed} />}
       <Taken {...props} />
       <Reading
-        {...{ reading, mayWrite }}
+        {...{ reading, mayWrite, onDelete }}
         isBusy={isBusy || editing !== undefined}
         fileName={fileNameOf(stored.key)}
-        onKeep={(sibling) => reading.kind === "found" && void keep(sibling, reading)}
-        onMerge={merge}
+        onKeep={(sibling) => reading.kind === "found" && keep(sibling, reading)}
+        onMerge={() => edit(mergeEditing(reading, siblings))}
       />
-      <div class="said" aria-live="polite">
-        {done !== "" && <p class="notice">{done}</p>}
-      </div>
+      <Done words={work.done} hasDraft={editing !== undefined && isChanged(editing)} />
       {editing === undefined ? (
-        <Actions
-          {...{ reading, isBusy, whyReadOnly, onReload }}
-          onEdit={setEditing}
-          onDelete={() => setDeleting(reading)}
-        />
+        <Actions {...{ reading, isBusy, whyReadOnly, onReload, onDelete }} onEdit={edit} />
       ) : (
         <Editor
-          {...{ editing, work }}
+          {...{ editing, work, mayHoldCrdts }}
           notice={
-            <Outdated {...{ editing, reading, isBusy }} onSave={() => saveOn(editing, reading)} />
+            !isReading && (
+              <Outdated {...{ editing, reading, isBusy }} onSave={() => save(editing, reading)} />
+            )
           }
-          onDraft={(draft) => setEditing({ ...editing, draft })}
-          onSubmit={() => saveOn(editing, editing.base)}
-          onCancel={() => setEditing(undefined)}
+          onDraft={(draft) => edit({ ...editing, draft })}
+          onSubmit={() => save(editing, editing.base)}
+          onCancel={() => edit(undefined)}
         />
       )}
       {deleting !== undefined && (
         <ConfirmDelete
           stored={stored}
-          onAnswer={(isYes) => (setDeleting(undefined), isYes && void remove(deleting))}
+          reading={deleting}
+          onAnswer={(isYes) => (setDeleting(undefined), isYes && remove(deleting))}
         />
       )}
     </>
+  );
+}
+
+/** The result of the last write, which does not cover what was typed after it began. */
+function Done({ words, hasDraft }: { readonly words: string; readonly hasDraft: boolean }) {
+  return (
+    <div class="said" aria-live="polite">
+      {words !== "" && (
+        <p class={hasDraft ? "notice is-warn" : "notice"}>
+          {words}
+          {hasDraft && " Your later changes in the editor are not saved yet."}
+        </p>
+      )}
+    </div>
   );
 }
 
@@ -134,7 +136,7 @@ interface OutdatedProps {
 
 /** The way on for a draft whose key has changed. It has its own button, so a second press of Save replaces nothing. */
 function Outdated({ editing, reading, isBusy, onSave }: OutdatedProps): preact.JSX.Element | null {
-  if (editing.kind === "change" || isSameVersion(editing.base, reading)) return null;
+  if (!replacesValue(editing) || isSameVersion(editing.base, reading)) return null;
   const isGone = reading.kind === "absent";
   return (
     <p class="notice is-warn">
@@ -149,10 +151,12 @@ function Outdated({ editing, reading, isBusy, onSave }: OutdatedProps): preact.J
 
 interface ConfirmDeleteProps {
   readonly stored: KeyOfBucket;
+  readonly reading: KeyReading;
   readonly onAnswer: (isYes: boolean) => void;
 }
 
-function ConfirmDelete({ stored, onAnswer }: ConfirmDeleteProps): preact.JSX.Element {
+function ConfirmDelete({ stored, reading, onAnswer }: ConfirmDeleteProps): preact.JSX.Element {
+  const hasSiblings = onlyValue(reading) === undefined;
   return (
     <Confirm
       title={`Delete ${stored.bucket}/${labelOf(stored.key)}?`}
@@ -160,7 +164,10 @@ function ConfirmDelete({ stored, onAnswer }: ConfirmDeleteProps): preact.JSX.Ele
       isDanger
       onAnswer={onAnswer}
     >
-      <p>The key is deleted on every node, unless it has changed since the page read it.</p>
+      <p>
+        The key is deleted on every node{hasSiblings && ", with all its siblings"}, unless it has
+        changed since the page read it.
+      </p>
     </Confirm>
   );
 }
@@ -257,7 +264,7 @@ function Actions(props: ActionsProps): preact.JSX.Element {
           Change
         </Button>
       )}
-      {only !== undefined && !only.isMerged && isEditable(only) && (
+      {only !== undefined && isEditable(only) && (
         <Button disabled={isBusy} onClick={() => edit("Edit the value", draftOf(only))}>
           Edit
         </Button>

@@ -18,6 +18,7 @@ export interface KeyPanelProps {
   readonly readLevel: Level;
   readonly writeLevel: Level;
   readonly isNew: boolean;
+  readonly mayHoldCrdts: boolean;
   /** "" if the key can be written. */
   readonly whyReadOnly: string;
   readonly onClose: () => void;
@@ -26,7 +27,7 @@ export interface KeyPanelProps {
 }
 
 export function KeyPanel(props: KeyPanelProps): preact.JSX.Element {
-  const { stored, readLevel, writeLevel, isNew, whyReadOnly, onClose, onChanged } = props;
+  const { stored, readLevel, onClose, onChanged, ...content } = props;
   const heading = useRef<HTMLHeadingElement>(null);
   const { path } = stored;
   useEffect(() => {
@@ -57,8 +58,9 @@ export function KeyPanel(props: KeyPanelProps): preact.JSX.Element {
       {reading.value === undefined && reading.error === "" && <p class="soft">Reading…</p>}
       {reading.value !== undefined && (
         <KeyContent
-          {...{ stored, writeLevel, isNew, whyReadOnly, work }}
+          {...{ ...content, stored, work }}
           reading={reading.value}
+          isReading={reading.isLoading}
           onReload={reading.again}
         />
       )}

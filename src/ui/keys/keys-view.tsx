@@ -8,7 +8,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { BUCKET_NAME } from "../../base/bucket-name.ts";
 import type { ListAnswer } from "../../client/client.ts";
 import { client } from "../api.ts";
-import { type BucketFacts, bucketToBrowse } from "../buckets/bucket-facts.ts";
+import { type BucketFacts, bucketToBrowse, kindOf } from "../buckets/bucket-facts.ts";
 import { Scopes } from "../session/scopes.tsx";
 import { session } from "../session/session.ts";
 import type { Place } from "../shell/place.ts";
@@ -66,6 +66,7 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
             stored={new KeyOfBucket(at.bucket, at.key)}
             {...{ readLevel, writeLevel }}
             isNew={at.isNew}
+            mayHoldCrdts={facts === undefined || kindOf(facts) === "ordinary"}
             whyReadOnly={whyReadOnly(facts)}
             onClose={close}
             onChanged={pages.again}

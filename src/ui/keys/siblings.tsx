@@ -22,6 +22,8 @@ export interface SiblingsProps {
   readonly mayWrite: boolean;
   readonly onKeep: (sibling: Sibling) => void;
   readonly onMerge: () => void;
+  /** Asks first. */
+  readonly onDelete: () => void;
 }
 
 /** `A`, `B`, ...; above 26 by number. */
@@ -29,7 +31,7 @@ export const letterOf = (index: number): string =>
   index < 26 ? String.fromCharCode(65 + index) : String(index + 1);
 
 export function Siblings(props: SiblingsProps): preact.JSX.Element {
-  const { siblings, fileName, nowMs, isBusy, mayWrite, onKeep } = props;
+  const { siblings, fileName, nowMs, isBusy, mayWrite, onKeep, onDelete } = props;
   return (
     <section aria-label="Siblings" class="siblings">
       <p class="notice is-warn">
@@ -46,16 +48,16 @@ export function Siblings(props: SiblingsProps): preact.JSX.Element {
               </h3>
               {mayWrite && (
                 <Button
-                  kind="primary"
+                  kind={sibling.isDeleted ? "danger" : "primary"}
                   disabled={isBusy || sibling.unloaded !== undefined}
-                  onClick={() => onKeep(sibling)}
+                  onClick={sibling.isDeleted ? onDelete : () => onKeep(sibling)}
                 >
-                  {sibling.isDeleted ? "Keep deleted" : `Keep ${letterOf(index)}`}
+                  {sibling.isDeleted ? "Delete the key" : `Keep ${letterOf(index)}`}
                 </Button>
               )}
             </header>
             {sibling.isDeleted ? (
-              <p class="notice">Deleted.</p>
+              <p class="notice">Deleted or expired.</p>
             ) : (
               <SiblingValue
                 {...{ sibling, fileName }}
@@ -75,8 +77,7 @@ export function Siblings(props: SiblingsProps): preact.JSX.Element {
 function adviceOn(siblings: readonly Sibling[]): string {
   let advice = " Keep one, or merge them.";
   if (hasCrdt(siblings))
-    advice +=
-      " One is a CRDT, so the result is stored as a CRDT, without metadata and with the latest expiry.";
+    advice += " One is a CRDT, so the result is stored as a CRDT, without metadata.";
   if (siblings.some(({ unloaded }) => unloaded))
     advice += " To keep a large value, download it and write it again with the context below.";
   return advice;

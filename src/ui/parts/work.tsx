@@ -8,22 +8,19 @@ export interface Work {
   /** The message of the last run; "" if it failed or had none. */
   readonly done: string;
   readonly failed: string;
-  /** False where it fails. */
-  readonly run: (act: () => Promise<unknown>) => Promise<boolean>;
+  readonly run: (act: () => Promise<unknown>) => Promise<void>;
 }
 
 /** @param onEnd also where it failed: something may have been done */
 export function useWork(onEnd: () => void, failureWords = wordsOf): Work {
   const [state, setState] = useState({ isBusy: false, done: "", failed: "" });
-  const run = async (act: () => Promise<unknown>): Promise<boolean> => {
+  const run = async (act: () => Promise<unknown>): Promise<void> => {
     setState({ isBusy: true, done: "", failed: "" });
     try {
       const said = await act();
       setState({ isBusy: false, done: typeof said === "string" ? said : "", failed: "" });
-      return true;
     } catch (thrown) {
       setState({ isBusy: false, done: "", failed: failureWords(thrown) });
-      return false;
     } finally {
       onEnd();
     }

@@ -1,7 +1,7 @@
 /** The frame around every view: navigation, which node we look at, whether what we see is live, light or dark. */
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { NO_ANSWER } from "../api.ts";
-import { forgetDrafts } from "../keys/editing.ts";
+import { draftCount, forgetDrafts } from "../keys/editing.ts";
 import { live, useLive } from "../live/live.ts";
 import { VIEWS, type View } from "../views.ts";
 import { type Place, usePlace } from "./place.ts";
@@ -11,6 +11,7 @@ import { useSession } from "../session/session.ts";
 import { SignIn } from "../session/sign-in.tsx";
 import { counted } from "../parts/format.ts";
 import { Button } from "../parts/button.tsx";
+import { Confirm } from "../parts/dialog.tsx";
 
 export function Shell() {
   const place = usePlace();
@@ -95,10 +96,6 @@ function Holder(): preact.JSX.Element | null {
   const session = useSession();
   if (session.status !== "signed-in") return null;
   const { id, roles = [] } = session.holder ?? {};
-  const signOut = (): void => {
-    forgetDrafts();
-    session.signOut();
-  };
   return (
     <>
       <span class="holder" title={`Roles: ${roles.join(", ") || "not known"}`}>
@@ -110,9 +107,34 @@ function Holder(): preact.JSX.Element | null {
           </>
         )}
       </span>
-      <Button kind="quiet" onClick={signOut}>
+      <SignOut />
+    </>
+  );
+}
+
+/** The next user must not see the drafts of this one. */
+function SignOut(): preact.JSX.Element {
+  const session = useSession();
+  const [isAsking, setAsking] = useState(false);
+  const signOut = (): void => {
+    forgetDrafts();
+    session.signOut();
+  };
+  return (
+    <>
+      <Button kind="quiet" onClick={() => (draftCount() > 0 ? setAsking(true) : signOut())}>
         Sign out
       </Button>
+      {isAsking && (
+        <Confirm
+          title="Sign out?"
+          action="Discard and sign out"
+          isDanger
+          onAnswer={(isYes) => (isYes ? signOut() : setAsking(false))}
+        >
+          <p>Your unsaved changes to {counted(draftCount(), "key")} will be lost.</p>
+        </Confirm>
+      )}
     </>
   );
 }

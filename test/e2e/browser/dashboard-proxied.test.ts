@@ -273,7 +273,7 @@ describeUnless(noBrowser ?? lacking("nginx"))("the dashboard over TLS behind a p
     }
   });
 
-  test("Sign out clears keys and drafts, and a token for one prefix sees its limits", async () => {
+  test("Sign out asks, clears keys and drafts, and a token for one prefix sees its limits", async () => {
     await store("ordinary/salary", "secret");
     await store("shop/eu/tea", "green");
     await open("#/keys/ordinary?key=salary");
@@ -281,7 +281,12 @@ describeUnless(noBrowser ?? lacking("nginx"))("the dashboard over TLS behind a p
     expect(await page.getByRole("button", { name: "Sign in" }).count()).toBe(0);
     await click("Edit");
     await editor().fill("raised");
+    const question = page.getByRole("dialog").filter({ hasText: "unsaved changes to 1 key" });
     await page.getByRole("button", { name: "Sign out" }).click();
+    await question.getByRole("button", { name: "Cancel" }).click();
+    expect(await editor().inputValue()).toBe("raised");
+    await page.getByRole("button", { name: "Sign out" }).click();
+    await question.getByRole("button", { name: "Discard and sign out" }).click();
     await page.getByText("You are signed out.").waitFor();
     expect(await page.locator("body").innerText()).not.toMatch(/salary|secret|Signed in/);
 

@@ -11,10 +11,11 @@ import {
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Browser, Page } from "playwright-core";
+import type { Browser, Page, Route } from "playwright-core";
 import { noBrowser, startBrowser, type WatchedPage, watchedPage } from "../../ui/browser.ts";
 import { describeUnless } from "../../harness/skips.ts";
 import { NodeProcess } from "../../harness/node-process.ts";
+import { until } from "../../harness/until.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
@@ -87,6 +88,20 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
       ...(expiresAt !== undefined && { expiresAt }),
       meta: meta as never,
     };
+  }
+
+  /** Returns the cart afterwards. */
+  async function addTea(key: string, bucket = "notes"): Promise<string> {
+    const body = '{"increment":{"tea":1}}';
+    return (await fetch(node.key(bucket, key), { method: "PATCH", body })).text();
+  }
+
+  /** As the write of another node, the CRDT is concurrent with the key's value. */
+  async function addCrdtSibling(key: string): Promise<void> {
+    await addTea(key, "elsewhere");
+    const line = await (await fetch(`${node.url}/v1/export/elsewhere?prefix=${key}`)).text();
+    const exported = line.replace(/"[\da-f]{24}"/g, `"${"ab".repeat(12)}"`);
+    await fetch(`${node.url}/v1/import/notes`, { method: "POST", body: exported });
   }
 
   const panel = () => page.getByRole("region", { name: "Key", exact: true });
@@ -213,7 +228,6 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     await panel().getByRole("form").getByRole("button", { name: "Change", exact: true }).click();
     await panel().getByText("Changed: ").waitFor();
     expect((await read("cart")).value).toBe('{"milk":1,"tea":3}');
-    expect(await panel().getByRole("button", { name: "Edit", exact: true }).count()).toBe(0);
   });
 
   test.each([
@@ -222,23 +236,212 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     ["Keep all, merged in an editor", '{"milk":1,"tea":2}'],
   ])("%s resolves a CRDT and a plain value into a CRDT", async (button, patched) => {
     const key = `mixed-${button.length}${button.at(-1)}`;
-    const addTea = (bucket: string) =>
-      fetch(node.key(bucket, key), { method: "PATCH", body: '{"increment":{"tea":1}}' });
     await store(key, { value: '{"milk":1}', type: "application/json" });
-    // As the write of another node, the CRDT is concurrent with that value.
-    await addTea("elsewhere");
-    const line = await (await fetch(`${node.url}/v1/export/elsewhere?prefix=${key}`)).text();
-    const exported = line.replace(/"[\da-f]{24}"/g, `"${"ab".repeat(12)}"`);
-    await fetch(`${node.url}/v1/import/notes`, { method: "POST", body: exported });
+    await addCrdtSibling(key);
     await open(key);
     await panel().getByText("the result is stored as a CRDT").waitFor();
     await click(button);
-    if (button.includes("editor"))
-      await panel().getByRole("form").getByRole("button", { name: "Change", exact: true }).click();
+    if (button.includes("editor")) await click("Save");
     await panel()
-      .getByText(/^(Resolved|Changed): /)
+      .getByText(/^(Resolved|Saved): /)
       .waitFor();
-    expect(await (await addTea("notes")).text()).toBe(patched);
+    expect(await addTea(key)).toBe(patched);
+  });
+
+  describe("beside other writers and on a slow network", () => {
+    // A refused write is an error in the console, so these tests have a page of their own.
+    let shared: Page;
+    let own: WatchedPage;
+    beforeAll(async () => {
+      shared = page;
+      own = await watchedPage(browser, [node.url]);
+      page = own.page;
+    });
+    afterEach(() => page.unrouteAll({ behavior: "ignoreErrors" }));
+    afterAll(async () => {
+      page = shared;
+      await own.close();
+      expect(own.troubles.filter((each) => !/status of (400|409|412)/.test(each))).toEqual([]);
+    });
+
+    const asCrdt = () => panel().getByLabel("Store as a CRDT");
+    const shows = (text: string) => panel().locator("pre", { hasText: text }).waitFor();
+
+    /** Holds back the matching requests. The result waits for the next one, which the test then lets pass. */
+    async function hold(on: Page, method: string, url: RegExp): Promise<() => Promise<Route>> {
+      const held: Route[] = [];
+      await on.route(url, (route) =>
+        route.request().method() === method ? void held.push(route) : route.continue(),
+      );
+      return async () => {
+        await until(`the page has sent a ${method}`, () => held.length > 0);
+        return held.shift()!;
+      };
+    }
+
+    test("the list loads although its keys change faster than it arrives", async () => {
+      const rows = Array.from({ length: 150 }, (_, at) => `{"key":"k${100 + at}","value":"1"}`);
+      await fetch(`${node.url}/v1/import/busy`, { method: "POST", body: rows.join("\n") });
+      await using slow = await browser.newPage();
+      slow.setDefaultTimeout(15_000);
+      await slow.clock.install();
+      const nextListing = await hold(slow, "GET", /\/v1\/kv\/busy\?/);
+      const row = (key: string) => slow.getByRole("button", { name: key }).waitFor();
+      // The list also reloads when its tab is seen again, at a moment that a test can choose.
+      const refresh = async (): Promise<void> => {
+        for (const isHidden of [true, false])
+          await slow.evaluate(`
+            Object.defineProperty(document, "hidden", { value: ${isHidden}, configurable: true });
+            document.dispatchEvent(new Event("visibilitychange"));`);
+        await slow.clock.runFor(200);
+      };
+      await slow.goto(`${node.url}/ui#/keys/busy`);
+      const first = await nextListing();
+      await refresh();
+      await refresh();
+      await first.continue();
+      await row("k100");
+
+      // One request follows for both refreshes.
+      await fetch(node.key("busy", "added"), { method: "PUT", body: "1" });
+      await (await nextListing()).continue();
+      await row("added");
+
+      await slow.getByRole("button", { name: "Next" }).click();
+      await slow.getByText("Loading page 2…").waitFor();
+      while (!/cursor=/.test((await nextListing()).request().url()));
+      // That request never ends, so a refresh gives it up after a minute.
+      await refresh();
+      await slow.clock.fastForward(60_000);
+      await (await nextListing()).continue();
+      await row("k249");
+      await slow.getByText("Page 2", { exact: true }).waitFor();
+    });
+
+    test.each([
+      ["stays", ["typed-on"]],
+      ["looks at another key", ["other", "typed-on"]],
+    ])("text that is typed during a save is kept, if the user %s", async (_, visited) => {
+      await fetch(node.key("letters", "typed-on"), { method: "PUT", body: "Dear" });
+      const go = async (key: string): Promise<void> => {
+        await page.goto(`${node.url}/ui#/keys/letters?key=${key}`);
+        await panel().getByRole("heading", { name: key }).waitFor();
+      };
+      await go("other");
+      await go("typed-on");
+      await click("Edit");
+      await editor().fill("Dear Ann");
+      const nextSave = await hold(page, "PUT", /\/v1\/kv\//);
+      await click("Save");
+      const save = await nextSave();
+      for (const key of visited) await go(key);
+      await editor().fill("Dear Ann and Bob");
+      await save.continue();
+      await (await save.request().response())!.finished();
+      if (visited.length === 1) await panel().getByText("are not saved yet").waitFor();
+      await go("other");
+      await go("typed-on");
+      await shows("Dear Ann");
+      expect(await editor().inputValue()).toBe("Dear Ann and Bob");
+
+      await click("Save");
+      await (await nextSave()).continue();
+      await shows("Dear Ann and Bob");
+      expect(await panel().getByRole("form").count()).toBe(0);
+    });
+
+    test("the browser asks before it drops a draft with the page", async () => {
+      await open("unsaved&new=1");
+      await editor().fill("tea");
+      const asked = page.waitForEvent("dialog");
+      await page.evaluate("setTimeout(() => location.reload())");
+      expect((await asked).type()).toBe("beforeunload");
+      expect(own.troubles.pop()).toStartWith("dialog");
+      expect(await editor().inputValue()).toBe("tea");
+      await click("Cancel");
+    });
+
+    test("a new value is stored as a CRDT, and edited as a whole, also after it has changed", async () => {
+      const expiresAt = inHours(2);
+      await open("new-cart&new=1");
+      await asCrdt().check();
+      await panel().getByLabel("TTL").fill(expiresAt);
+      await editor().fill('1, "increment": 2');
+      await click("Save");
+      await panel().getByText("Cannot save the text as a CRDT: it is not JSON").waitFor();
+      await editor().fill('{"tea":1}');
+      await click("Save");
+      await shows("tea");
+
+      await click("Edit");
+      await editor().fill('{"tea":7}');
+      expect(await addTea("new-cart")).toBe('{"tea":2}');
+      await click("Save");
+      await click("Replace that value");
+      await shows("7");
+      expect(await addTea("new-cart")).toBe('{"tea":8}');
+      expect((await read("new-cart")).expiresAt).toBe(expiresAt);
+    });
+
+    test("a replace that is typed as a change can be sent over a changed value", async () => {
+      await addTea("stale-cart");
+      await open("stale-cart");
+      await click("Change");
+      await panel().getByLabel("Change", { exact: true }).fill('{"replace":{"milk":1}}');
+      await addTea("stale-cart");
+      await click("Change");
+      await click("Replace that value");
+      await shows("milk");
+      expect(await addTea("stale-cart")).toBe('{"milk":1,"tea":1}');
+    });
+
+    test("a plain draft whose key has become a CRDT is told the way on", async () => {
+      await open("raced-cart&new=1");
+      await editor().fill('{"milk":1}');
+      await addTea("raced-cart");
+      await click("Save");
+      await click("Replace that value");
+      await panel().getByText('Select "Store as a CRDT"').waitFor();
+      await asCrdt().check();
+      await click("Replace that value");
+      await shows("milk");
+      expect(await addTea("raced-cart")).toBe('{"milk":1,"tea":1}');
+    });
+
+    test.each(["a plain value", "a CRDT"])(
+      "Keep says that a sibling beside %s has expired, and the page asks before it deletes",
+      async (other) => {
+        const key = `expired-${other.length}`;
+        const url = node.key("notes", key);
+        const headers = { Accept: "application/vnd.hutch.siblings+json" };
+        const envelope = async () => (await fetch(url, { headers })).text();
+        if (other === "a plain value") await store(key, { value: "tea" });
+        await fetch(url, { method: "PUT", headers: { "X-TTL": "1" }, body: '{"milk":1}' });
+        await until("the value has expired", envelope, (text) => !text.includes("milk"));
+        if (other === "a CRDT") await addCrdtSibling(key);
+        const before = await envelope();
+        // The page gets the reading of a moment before the expiry, however slow this machine is.
+        await page.route(url, async (route) => {
+          if (route.request().method() !== "GET") return route.continue();
+          const live = JSON.stringify({ value: '{"milk":1}', expiresAt: inHours(0) }).slice(1, -1);
+          const body = before.replace('"deleted":true', live);
+          await route.fulfill({ response: await route.fetch(), body });
+        });
+        await open(key);
+        await panel().getByText("2 siblings.").waitFor();
+        await page.unroute(url);
+        const expired = panel().getByRole("article").filter({ hasText: "milk" });
+        await expired.getByRole("button", { name: "Keep" }).click();
+        await panel().getByText("That sibling has expired").waitFor();
+        await click("Delete the key");
+        const question = page.getByRole("dialog").filter({ hasText: "with all its siblings" });
+        await question.waitFor();
+        expect(await envelope()).toBe(before);
+        await question.getByRole("button", { name: "Delete" }).click();
+        await panel().getByText("Deleted: ").waitFor();
+        expect((await fetch(url)).status).toBe(404);
+      },
+    );
   });
 
   describe("after a lost response", () => {
