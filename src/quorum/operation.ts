@@ -106,6 +106,8 @@ export interface ReadRequest {
   readonly session: string;
   /** The caller keeps no value of the result, so a shortage of memory does not refuse the read. */
   readonly isValueUnused?: boolean;
+  /** Is called if the read waits until the process has memory again, so that its caller frees what others need. */
+  readonly onShortage?: (() => void) | undefined;
 }
 
 export interface ReadResult extends KeyState {

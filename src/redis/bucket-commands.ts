@@ -43,6 +43,7 @@ import { type Entry, Room, WritesElsewhere } from "./limits/room.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
 import type { Scripts } from "./scripts.ts";
 import { type StoredEntry, entryOf, visibleOf } from "./values/stored-entry.ts";
+import type { CommandCaller } from "./command-caller.ts";
 import { TurnWork } from "./limits/turn-work.ts";
 import { kindOf as valueKindOf } from "./values/typed-value.ts";
 import { type Words, lengthOf } from "./words.ts";
@@ -78,18 +79,6 @@ export interface CommandStore {
     /** Drops all keys of a cache, on every node. */
     flushCache(bucket: string): Promise<void>;
   };
-}
-
-/** The calling client and its permissions. */
-export interface CommandCaller {
-  /** For all keys that start with `prefix`; a key is the prefix of itself. @throws HutchError `forbidden` */
-  requirePrefix(prefix: Uint8Array, isWrite: boolean): void;
-  /** For a command without keys: the role, and some key of the bucket. @throws HutchError `forbidden` */
-  requireBucket(isWrite: boolean): void;
-  /** Is told the estimated cost of each operation, for admission control. */
-  addCost?(costMs: number): void;
-  /** Runs `work`, and records it in the audit log under the name `act`. */
-  audited<Result>(act: string, work: () => Promise<Result>): Promise<Result>;
 }
 
 export interface CommandWorld {
@@ -643,7 +632,12 @@ export class BucketCommands {
     const n = store.keys.effectiveN(this.bucket);
     const consistency = strictDefault(kindOf(properties), n);
     if (this.#made?.consistency === consistency) return this.#made;
-    return (this.#made = { consistency, timeoutMs, session: "" });
+    return (this.#made = {
+      consistency,
+      timeoutMs,
+      session: "",
+      onShortage: this.caller.onShortage,
+    });
   }
 }
 

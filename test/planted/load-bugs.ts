@@ -278,4 +278,22 @@ export const LOAD: readonly PlantedBug[] = [
     ["cluster/repair/anti-entropy/anti-entropy.test.ts", "the wait for a slow peer"],
     ["cluster/peers/pacing/slices", "this.startMs = this.clock.monoMs() - workMs;", ""],
   ),
+  bugOfTest(
+    "backlog-takes-all-memory",
+    "Pipelines whose replies are not read leave no memory for writes.",
+    ["redis/guards.test.ts", "leave memory for the writes of others"],
+    ["http/request/body-room", "bytes * COPIES + spareBytes", "bytes * COPIES"],
+  ),
+  bugOfTest(
+    "shortage-keeps-cpu-time",
+    "A Redis connection that waits for memory keeps its part of the CPU time.",
+    ["cluster/keys/request/value-memory.test.ts", "holds up no small read"],
+    ["http/gate/command-gate", "this.#heavy.giveBack();", ""],
+  ),
+  bugOfTest(
+    "shortage-keeps-slots",
+    "A Redis connection that waits for memory keeps its slots.",
+    ["cluster/keys/request/value-memory.test.ts", "holds up no small read"],
+    ["http/gate/command-gate", "this.slots.giveBack();", ""],
+  ),
 ];

@@ -2,6 +2,8 @@
 import { expect, spyOn, test } from "bun:test";
 import { HutchError, PROBLEM_KINDS, REST_CODES } from "../../src/base/errors.ts";
 import { nodeFailure } from "../../src/redis/connection/node-failure.ts";
+import { Admission } from "../../src/http/gate/admission.ts";
+import { HEAVY_PATIENCE_MS, HeavyCalls } from "../../src/http/gate/heavy-calls.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 
@@ -70,6 +72,31 @@ test.each([
   for (const { connection } of clients) connection.closed();
   expect(waiting()).toBe("0");
 });
+
+test.each(["CPU time", "slots"])(
+  "commands that get no %s are refused at their deadline",
+  (queue) => {
+    const cluster = new SimCluster("overdue", { nodes: 1 }).form();
+    const { redis } = cluster.node(0);
+    const gate = redis.gateOf("");
+    let isFree = false;
+    if (queue === "slots") Object.defineProperty(gate, "isOpen", { get: () => isFree });
+    spyOn(redis, "gateOf").mockReturnValueOnce(gate);
+    const permits = queue === "slots" ? Admission.prototype : HeavyCalls.prototype;
+    using _room = spyOn(permits, "hasRoomFor").mockImplementation(() => isFree);
+    using _overtaking = spyOn(HeavyCalls.prototype, "mayOvertake").mockImplementation(() => isFree);
+    const client = new SimRedis(cluster, 0);
+    const replies = client.send("MULTI", "SADD a x", "EXEC", "SADD b x");
+    cluster.world.run(HEAVY_PATIENCE_MS - 1000);
+    expect(client.raw.join()).not.toContain("UNAVAILABLE");
+    cluster.world.run(2000);
+    expect(client.raw).toHaveLength(4);
+    for (const reply of cluster.world.runUntil(replies).slice(1))
+      expect(String(reply)).toContain("UNAVAILABLE");
+    isFree = true;
+    expect(client.ask("EXISTS a b", "SADD a x")).toEqual([0, 1]);
+  },
+);
 
 const READ_KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
 const GETS = READ_KEYS.map((key) => `GET ${key}`);

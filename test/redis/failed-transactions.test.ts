@@ -1,5 +1,6 @@
 /** A transaction that hutch cannot serve fails in a way that its client's library notices. */
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
+import { utf8 } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";
 import { byteText } from "../../src/redis/byte-text.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
@@ -42,16 +43,59 @@ test.each([{}, { strong: true }])("EXEC fails without a quorum: %j", (properties
   expect(exec("GET a")).toBe("UNAVAILABLE");
 });
 
-test("only a client that may be phpredis 5 gets a list, which lacks its end", () => {
+describe("a failed EXEC of a client that may be phpredis 5", () => {
   const { cluster } = alone();
-  const lastOf = (text: string) => shown(new SimRedis(cluster, 0).ask(...text.split(",")).at(-1));
-  const old = new SimRedis(cluster, 0);
-  const replies = old.ask("INCR before", "MULTI", "INCR unavailable", "GET a", "EXEC", "PING");
-  expect([replies[0], old.isEnded]).toEqual([1, true]);
-  expect(String(replies[4])).toMatch(/closed after \*2\r\n-UNAVAILABLE .*\r\n-UNAVAILABLE .*$/);
-  expect(lastOf("MULTI,SET a x,INCR a,EXEC")).toEqual(["OK", "ERR"]);
-  expect(lastOf("HELLO 2,MULTI,INCR unavailable,EXEC")).toBe("UNAVAILABLE");
-  expect(lastOf("multi,incr unavailable,exec")).toBe("UNAVAILABLE");
+  const FAILING = ["MULTI", "GET a", "INCR unavailable", "EXEC"];
+  const FAILED = ["OK", "QUEUED", "UNAVAILABLE", "UNAVAILABLE"];
+
+  test("gets every reply whole, with the error also in place of the last QUEUED", () => {
+    const client = new SimRedis(cluster, 0);
+    expect([shown(client.ask(...FAILING)), client.isEnded]).toEqual([FAILED, false]);
+  });
+
+  test("keeps its connection if commands follow, because a library would resend them all", () => {
+    const client = new SimRedis(cluster, 0);
+    client.ask("INCR n", ...FAILING.slice(0, -1));
+    const replies = client.ask("EXEC", "INCR n");
+    expect([shown(replies), client.isEnded]).toEqual([["UNAVAILABLE", 2], false]);
+  });
+
+  test("gets each QUEUED that it waits for, and then the error and the end", () => {
+    const client = new SimRedis(cluster, 0);
+    const replies = FAILING.flatMap((command) => shown(client.ask(command)));
+    expect([replies, client.isEnded]).toEqual([["OK", "QUEUED", "QUEUED", "UNAVAILABLE"], true]);
+  });
+
+  test.each([
+    ["its rest", (client) => client.connection.receive(utf8("EC\r\n")), FAILED.slice(2)],
+    ["the end of the input", (client) => client.connection.ended(), ["QUEUED"]],
+    ["a stop of the node", (client) => client.connection.stop(), ["QUEUED"]],
+  ])("that has arrived in part holds the last QUEUED until %s", (_, event, expected) => {
+    const client = new SimRedis(cluster, 0);
+    client.connection.receive(utf8("MULTI\r\nINCR unavailable\r\nEX"));
+    cluster.world.run(50);
+    expect(client.messages.splice(0)).toEqual(["OK"]);
+    event(client);
+    cluster.world.run(50);
+    expect(shown(client.messages)).toEqual(expected);
+  });
+
+  test("has a code in place of QUEUED for which phpredis throws", () => {
+    const client = new SimRedis(cluster, 0);
+    const half = "x".repeat(600_000);
+    const replies = client.ask(`SADD set a${half}`, "MULTI", `SADD set b${half}`, "EXEC");
+    expect(shown(replies)).toEqual([1, "OK", "EXECABORT", "ERR"]);
+  });
+
+  test.each([
+    ["HELLO 2,MULTI,INCR unavailable,EXEC", "UNAVAILABLE"],
+    ["multi,incr unavailable,exec", "UNAVAILABLE"],
+    ["MULTI,SET a x,INCR a,EXEC", ["OK", "ERR"]],
+  ])("differs from %s", (text, last) => {
+    const client = new SimRedis(cluster, 0);
+    const replies = shown(client.ask(...text.split(",")));
+    expect([...replies.slice(-2), client.isEnded]).toEqual(["QUEUED", last, false]);
+  });
 });
 
 test("a write to a read-only bucket is refused in place of QUEUED, in the database that it would use", () => {

@@ -286,7 +286,7 @@ describe("memory", () => {
     memory.isOver = true;
     expect(client.ask("SET other 1", "DEL other")).toEqual([refusal("near its memory limit"), 0]);
     const [, , refused] = clientOf("app").ask("MULTI", "DEL other", "EXEC");
-    expect(refused).toEqual(refusal("closed after *1\r\n-UNAVAILABLE"));
+    expect(refused).toEqual(refusal("UNAVAILABLE"));
   });
 
   test("the transactions of all connections share the room, and give it back", () => {
@@ -360,6 +360,28 @@ test.each([
   expect(client.ask("PING")).toHaveLength(1);
   cluster.world.run(5000);
   expect([client.messages.slice(-2), isPaused]).toEqual([[count, "PONG"], false]);
+});
+
+test("pipelines whose replies are not read leave memory for the writes of others", () => {
+  const { cluster, clientOf, memory } = site();
+  Object.assign(memory, { limitBytes: 32 * MIB, freeBytes: 12 * MIB });
+  const chunk = utf8(encoded(["GET", "k".repeat(MIB / 8)]));
+  for (const client of [clientOf("reader"), clientOf("reader")]) {
+    let isPaused = false;
+    Object.assign(client.outlet, { isFull: true, resume: () => (isPaused = false) });
+    client.outlet.pause = () => void (isPaused = true);
+    for (let count = 0; !isPaused && count < 100; count++) {
+      client.connection.receive(chunk.slice());
+      cluster.world.run(1);
+    }
+    expect(isPaused).toBe(true);
+  }
+  const value = "v".repeat(MIB / 8);
+  expect(clientOf("app").ask(["SET", "a", value])).toEqual(["OK"]);
+  const headers = { ...bearer("app"), "Content-Length": `${value.length}` };
+  expect(cluster.request(0, "/v1/kv/app/b", { method: "PUT", headers, body: value }).status).toBe(
+    204,
+  );
 });
 
 describe("databases", () => {

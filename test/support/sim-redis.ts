@@ -15,7 +15,7 @@ export class SimRedis {
   /** Messages of pub/sub, and what came while no command waited for a reply. */
   readonly messages: Parsed[] = [];
   isCutOff = false;
-  /** The node has closed the connection. A reply that it has left unfinished is then an error. */
+  /** The node has closed the connection. */
   isEnded = false;
   readonly #waiting: ((reply: Parsed) => void)[] = [];
   #text = "";
@@ -27,11 +27,7 @@ export class SimRedis {
     this.#index = index;
     const write = (bytes: Uint8Array, length: number) => this.#take(byteText(bytes, 0, length));
     const terminate = () => void (this.isCutOff = true);
-    const end = () => {
-      this.isEnded = true;
-      if (this.#text === "") return;
-      for (const take of this.#waiting.splice(0)) take(new Error(`closed after ${this.#text}`));
-    };
+    const end = () => void (this.isEnded = true);
     this.outlet = { isFull: false, write, end, terminate, pause() {}, resume() {} };
     this.connection = new RespConnection(cluster.node(index).redis, this.outlet);
   }

@@ -86,12 +86,15 @@ import { PARTITION_COUNT_MAX, PARTITION_COUNT_MIN } from "../../../src/ring/part
 import * as storage from "../../../src/storage/options.ts";
 import { SNAPSHOTS_MAX } from "../../../src/storage/snapshot-files.ts";
 import { code, count, duration, page, problem, size, table } from "./markdown.ts";
-import { HEAVY_PATIENCE_MS } from "../../../src/http/exchange/heavy-request.ts";
 import { READING_EXPORTS_MAX } from "../../../src/cluster/whole-buckets/listing/export-turn.ts";
 import * as held from "../../../src/http/gate/held-refusals.ts";
 import * as sharedSlots from "../../../src/http/gate/shared-slots.ts";
 import * as bodyRoom from "../../../src/http/request/body-room.ts";
-import { BUDGET_MS, HEAVY_WAITING_MAX } from "../../../src/http/gate/heavy-calls.ts";
+import {
+  HEAVY_PATIENCE_MS,
+  BUDGET_MS,
+  HEAVY_WAITING_MAX,
+} from "../../../src/http/gate/heavy-calls.ts";
 
 type Limit = readonly [subject: string, limit: string, beyond: string];
 
@@ -190,7 +193,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["Lua script", `${size(SCRIPT_LENGTH_MAX)} of source and ${lua.DEPTH_MAX} nested calls`, REDIS_ERROR],
     ["scripts that a node caches", `${count(SCRIPTS_MAX)}, within [a share of \`memory-limit\`](sizing.md#memory-for-caches)`, "the oldest is evicted"],
     ["transaction", `${count(transaction.QUEUED_MAX)} commands and ${size(transaction.QUEUED_BYTES_MAX)}`, "`EXEC` discards it"],
-    ["commands that wait while their client reads no replies", `${size(BACKLOG_BYTES_MAX)}, which count twice against \`memory-limit\``, "the node stops reading, and logs `redis_pipeline_stalled`"],
+    ["commands that wait while their client reads no replies", `${size(BACKLOG_BYTES_MAX)}, which count twice against \`memory-limit\`, and leave an eighth of it to other requests`, "the node stops reading, and logs `redis_pipeline_stalled`"],
     ["pipeline or transaction over HTTP", `a body of ${size(http.batchBytesMax)}, or of the bucket's \`value-bytes-max\` if that is more`, TOO_LARGE],
     ["transactions and HTTP pipelines that gather large replies at once", `one above ${size(gathered.SMALL_BYTES_MAX)}`, "the others wait"],
     ["keys in `WATCH`", String(transaction.WATCHED_MAX), REDIS_ERROR],
@@ -256,7 +259,7 @@ const WAITS = [
 const WAITING = [
   "## Where a request waits",
   table(["it waits for", "in use at once", "waiting at once", "longest wait", "metric"], WAITS),
-  `A request that cannot wait any longer gets ${OVERLOADED}, and has had no effect. It never begins after the node has seen its client disconnect, or after three quarters of its \`X-Timeout\`. The timeout of an import applies to each record instead. The Redis port does not refuse a waiting command, but stops reading from its connection.`,
+  `A request that cannot wait any longer gets ${OVERLOADED}, and has had no effect. It never begins after the node has seen its client disconnect, or after three quarters of its \`X-Timeout\`. The timeout of an import applies to each record instead. The Redis port stops reading from a connection whose commands wait. After ${duration(HEAVY_PATIENCE_MS)} without CPU time or a slot, they get \`UNAVAILABLE\`.`,
   `During a flood, a node delays its refusals, so that clients that retry at once cannot keep it busy. A flood begins after a second in which the node has refused more than ${held.FLOOD_REFUSALS} requests, and more than ${held.FLOOD_RATIO} times as many as it has admitted.`,
   `A stream that has begun is slowed down instead of refused. Imports and restores share ${sharedSlots.WRITES_MAX} writes in flight, or ${count(sharedSlots.PAGED_WRITES_MAX)} of short exported keys, and a large record waits up to ${duration(bodyRoom.WAIT_MS_MAX)} for memory. Exports take turns, ${READING_EXPORTS_MAX} at a time. A Redis pipeline that has begun runs to its end, unless it came over HTTP and its client has left.`,
   "If the client of a JSON batch disconnects, its writes go on, but none begins later than `request-timeout` after the batch's arrival, or [just after a stall](guarantees.md#late-writes). Only the response tells whether all were written. An import, a restore, and a batch that has waited for admission begin no further write after a disconnect.",

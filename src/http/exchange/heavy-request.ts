@@ -1,6 +1,12 @@
 /** A request of HTTP that may be expensive (`gate/heavy-calls.ts`): it waits in its lane, and reports its cost. */
 import { costOfBytes } from "../../quorum/call-cost.ts";
-import { type CallLane, HEAVY_MS, type HeavyCall, UNKNOWN_COST } from "../gate/heavy-calls.ts";
+import {
+  HEAVY_PATIENCE_MS,
+  type CallLane,
+  HEAVY_MS,
+  type HeavyCall,
+  UNKNOWN_COST,
+} from "../gate/heavy-calls.ts";
 import {
   WAITING_BODY_BYTES_MAX,
   admissionOffsetOf,
@@ -11,12 +17,6 @@ import type { CallRule, Exchange } from "./exchange.ts";
 import { hasOwnTimeout } from "./headers.ts";
 import { rawBucketOf } from "./request-cost.ts";
 import type { Route } from "./route.ts";
-
-/**
- * A burst waits this long, which costs it no timeout, and is less than a proxy usually waits. Only a call with a
- * deadline of its own is refused sooner.
- */
-export const HEAVY_PATIENCE_MS = 50_000;
 
 /** Returns `undefined` for a route whose calls never wait for their cost. */
 export function callRuleOf(route: Route): CallRule | undefined {

@@ -14,7 +14,7 @@
  * - Lanes are served round-robin by token and then by bucket. A short lane may use twice the bounds of the queue.
  * - Requests whose bodies are chunked or above 1 MiB bypass the queue, one at a time if it persists.
  * - A full lane refuses a request unread, unless its timeout is above two seconds, because its client has chosen to
- *   wait. Nor does it refuse a command of the Redis port, whose clients do not retry.
+ *   wait. Nor does it refuse a command of the Redis port before its deadline, because those clients do not retry.
  * - Refusals are delayed only in a flood, because in a milder overload clients would just open more connections.
  */
 import { LastMinute } from "../../base/telemetry/last-minute.ts";

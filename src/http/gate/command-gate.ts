@@ -1,7 +1,8 @@
 /** The guards of HTTP, applied to one connection of the port for Redis. */
 import { HutchError } from "../../base/errors.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
-import type { CommandCaller } from "../../redis/bucket-commands.ts";
+import type { CommandCaller } from "../../redis/command-caller.ts";
 import {
   type ClientGate,
   type KeyOperation,
@@ -17,11 +18,13 @@ import type { Grant } from "../tokens/grant.ts";
 import type { Access } from "./access.ts";
 import type { Admission } from "./admission.ts";
 import type { Requester } from "./audit.ts";
-import { HeavyCommands } from "./heavy-commands.ts";
+import { HEAVY_PATIENCE_MS } from "./heavy-calls.ts";
+import { HeavyCommands, type Turn } from "./heavy-commands.ts";
 import { HeldSlots } from "./held-slots.ts";
 
 /** The part of `HttpServices` that it uses. */
 interface Guards {
+  readonly clock: Clock;
   readonly access?: Access;
   readonly memory?: MemoryPressure;
   readonly room: BodyRoom;
@@ -44,11 +47,15 @@ export class CommandGate implements ClientGate, Requester {
   #heldBytes = 0;
   #takenBytes = 0;
   #isClosed = false;
+  /** Set while the connection takes the commands whose wait has reached its deadline. */
+  #isOverdue = false;
 
   constructor(guards: Guards, clientAddress: string) {
     this.#guards = guards;
     this.slots = new HeldSlots(guards.admission.load);
-    this.#heavy = new HeavyCommands(guards.admission.heavy);
+    this.#heavy = new HeavyCommands(guards.admission.heavy, (onTurn, signal) =>
+      this.#turnOf(onTurn, signal),
+    );
     this.id = guards.requestIds.next();
     this.clientAddress = clientAddress;
     guards.commands.clientCount++;
@@ -66,6 +73,13 @@ export class CommandGate implements ClientGate, Requester {
   admit(name: string): void {
     const { access, memory } = this.#guards;
     const grant = this.#currentGrant();
+    if (this.#isOverdue && (name === "EXEC" || !UNMETERED.has(name))) {
+      this.#guards.admission.countRefusal();
+      throw new HutchError(
+        "overloaded",
+        "Cannot run the command in time: the node is overloaded; try again",
+      );
+    }
     if (grant !== undefined && !UNMETERED.has(name)) access?.charge(grant);
     if (memory?.isOver === true && operationOf(name) === "write")
       throw new HutchError("overloaded", "Cannot write: the node is near its memory limit");
@@ -75,15 +89,26 @@ export class CommandGate implements ClientGate, Requester {
     return this.#guards.admission.isOpen;
   }
 
-  /** Clients of Redis do not retry, so they are held back and never refused. */
   waitForTurn(bucket: string, onTurn: () => void, signal: AbortSignal): void {
     const token = this.grant?.id ?? "";
-    const turn = { begin: onTurn, refuse: () => undefined, deadlineMs: Infinity, signal };
-    this.#guards.admission.wait({ token, bucket, bytes: 0, ...turn });
+    this.#guards.admission.wait({ token, bucket, ...this.#turnOf(onTurn, signal) });
   }
 
   mayBegin(bucket: string, name: string, onTurn: () => void, signal: AbortSignal): boolean {
+    if (this.#isOverdue) return true;
     return this.#heavy.mayBegin(this.grant?.id ?? "", bucket, name, onTurn, signal);
+  }
+
+  /** Clients of Redis do not retry, so they are held back for long before they are refused. */
+  #turnOf(onTurn: () => void, signal: AbortSignal): Turn {
+    const refuse = (): void => {
+      if (signal.aborted) return;
+      this.#isOverdue = true;
+      onTurn();
+      this.#isOverdue = false;
+    };
+    const deadlineMs = this.#guards.clock.monoMs() + HEAVY_PATIENCE_MS;
+    return { begin: onTurn, refuse, deadlineMs, signal, bytes: 0 };
   }
 
   begin(): () => void {
@@ -102,6 +127,10 @@ export class CommandGate implements ClientGate, Requester {
       bucket,
       audit,
       (costMs) => this.#heavy.addCost(bucket, costMs),
+      () => {
+        this.#heavy.giveBack();
+        this.slots.giveBack();
+      },
     );
   }
 
@@ -114,10 +143,13 @@ export class CommandGate implements ClientGate, Requester {
   }
 
   /** The memory guard is asked once for each `SMALL_BYTES_MAX` that the client's commands grow by. */
-  hold(bytes: number): void {
+  hold(bytes: number, isBacklog = false): void {
     const { room } = this.#guards;
     if (bytes > this.#heldBytes + SMALL_BYTES_MAX && !this.#isClosed) {
-      this.#takenBytes += room.takeBytes(bytes - this.#heldBytes, "the command");
+      const grownBytes = bytes - this.#heldBytes;
+      this.#takenBytes += isBacklog
+        ? room.takeBacklog(grownBytes)
+        : room.takeBytes(grownBytes, "the command");
       this.#heldBytes = bytes;
     } else if (bytes < this.#heldBytes) {
       const keptBytes = (this.#takenBytes / this.#heldBytes) * bytes;

@@ -35,11 +35,18 @@ const SMOOTHING = { rise: 1 / 4, fall: 1 / 16 };
 const RUNNING_LANES_MAX = 8;
 /** At this number, the costs of the lanes without calls are forgotten. */
 const LANES_MAX = 4096;
-/** Further calls are refused, unless their clients never are. */
+/**
+ * A burst waits this long, which costs it no timeout, and is less than a proxy usually waits. Only a call with a
+ * deadline of its own is refused sooner.
+ */
+export const HEAVY_PATIENCE_MS = 50_000;
+/** Further calls are refused, unless they are connections. */
 export const HEAVY_WAITING_MAX = { calls: 4096, bytes: 64 * 1024 * 1024 };
 
 export interface HeavyCall extends Claim {
   readonly lane: CallLane;
+  /** It is a connection of the Redis port, whose number has its own limit. */
+  readonly isConnection?: boolean;
   /** Its cost, if the request tells it. */
   readonly costMs?: number | undefined;
   /** Its turn has come. It calls `end` once, with its cost or with `UNKNOWN_COST`. Does not throw. */
@@ -122,7 +129,7 @@ export class HeavyCalls implements Permits<HeavyCall> {
     const isFull =
       this.waitingCount >= HEAVY_WAITING_MAX.calls ||
       this.#time.waitingBytes + call.bytes > HEAVY_WAITING_MAX.bytes;
-    if (isFull && call.deadlineMs < Infinity) return false;
+    if (isFull && call.isConnection !== true) return false;
     this.#time.wait(lane.token, lane.name, call);
     if (!this.#isAdapting) this.#adaptLater();
     return true;

@@ -1,7 +1,11 @@
 /**
  * One connection of the Redis port in `heavy-calls.ts`. A lane has the commands of one name. A connection whose turn it
  * is begins all that it has received, because the pipelined commands of one key share their work.
+ *
+ * Invariant: a connection whose read waits for a shortage of memory to end holds none of the budget.
  */
+import type { Claim } from "../../base/concurrency/fair-semaphore.ts";
+import type { BudgetHold } from "./budget-hold.ts";
 import { type CallLane, HEAVY_MS, type HeavyCalls } from "./heavy-calls.ts";
 
 /** These are taken for cheap until one is not, so they look up no lane. */
@@ -9,8 +13,16 @@ const USUALLY_CHEAP: ReadonlySet<string> = new Set(
   "GET SET SETEX PSETEX SETNX DEL UNLINK EXISTS INCR INCRBY DECR DECRBY".split(" "),
 );
 
+/** One wait of a connection. */
+export interface Turn extends Claim {
+  readonly begin: () => void;
+}
+
+type TurnOf = (onTurn: () => void, signal: AbortSignal) => Turn;
+
 export class HeavyCommands {
   readonly #heavy: HeavyCalls;
+  readonly #turnOf: TurnOf;
   /** Of the last command, to which costs are attributed. A pipeline may mislead a lane for a few calls. */
   #name = "";
   #token = "";
@@ -19,10 +31,12 @@ export class HeavyCommands {
   #isBeginning = false;
   /** Set from its turn until the commands in flight have ended. */
   #end: ((costMs: number) => void) | undefined;
+  #hold: BudgetHold | undefined;
   #costMs = 0;
 
-  constructor(heavy: HeavyCalls) {
+  constructor(heavy: HeavyCalls, turnOf: TurnOf) {
     this.#heavy = heavy;
+    this.#turnOf = turnOf;
   }
 
   mayBegin(
@@ -42,7 +56,7 @@ export class HeavyCommands {
       : heavy.laneOf(name, token, bucket);
     if (lane === undefined || lane.isCheap) return true;
     // The connection asks again after each reply, and has one call at a time.
-    if (this.#end === undefined) this.#wait(lane, onTurn, signal);
+    if (this.#end === undefined) this.#wait(lane, this.#turnOf(onTurn, signal));
     return false;
   }
 
@@ -53,6 +67,11 @@ export class HeavyCommands {
     if (this.#end === undefined)
       this.#heavy.laneOf(this.#name, this.#token, bucket).observe(costMs);
     else this.#costMs += costMs;
+  }
+
+  /** Its commands in flight go on without their part of the budget. */
+  giveBack(): void {
+    this.#hold?.end();
   }
 
   begun(): void {
@@ -66,24 +85,24 @@ export class HeavyCommands {
     end?.(this.#costMs);
   }
 
-  #wait(lane: CallLane, onTurn: () => void, signal: AbortSignal): void {
+  #wait(lane: CallLane, turn: Turn): void {
     const run = (end: (costMs: number) => void): void => {
       [this.#isWaiting, this.#isBeginning, this.#end, this.#costMs] = [false, true, end, 0];
       this.begun();
-      onTurn();
+      turn.begin();
       this.#isBeginning = false;
       this.ended();
     };
     this.#isWaiting = true;
     // The turn may come at once, while the connection is still reading this command.
-    const begin = (end: (costMs: number) => void): void => void Promise.resolve(end).then(run);
-    this.#heavy.enter({
-      lane,
-      bytes: 0,
-      deadlineMs: Infinity,
-      signal,
-      begin,
-      refuse: () => undefined,
-    });
+    const begin = (end: (costMs: number) => void, _: number, hold: BudgetHold): void => {
+      this.#hold = hold;
+      void Promise.resolve(end).then(run);
+    };
+    const refuse = (): void => {
+      this.#isWaiting = false;
+      turn.refuse();
+    };
+    this.#heavy.enter({ ...turn, lane, isConnection: true, begin, refuse });
   }
 }

@@ -35,7 +35,7 @@ import { costOfPage } from "../../quorum/call-cost.ts";
 import { addCost } from "../exchange/request-cost.ts";
 import { isGroupedName } from "../../base/bucket-name.ts";
 import { beginByMsOf } from "../exchange/admitted-request.ts";
-import { HEAVY_PATIENCE_MS } from "../exchange/heavy-request.ts";
+import { HEAVY_PATIENCE_MS } from "../gate/heavy-calls.ts";
 
 /** In a page of up to this many keys, the seeks take most of the time. */
 const OWNED_KEYS_MAX = 200;

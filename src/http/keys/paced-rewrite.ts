@@ -6,7 +6,7 @@ import { RewriteBudget } from "../../quorum/rewrite-budget.ts";
 import { beginByMsOf } from "../exchange/admitted-request.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { hasOwnTimeout } from "../exchange/headers.ts";
-import { HEAVY_PATIENCE_MS } from "../exchange/heavy-request.ts";
+import { HEAVY_PATIENCE_MS } from "../gate/heavy-calls.ts";
 
 interface Target {
   readonly bucket: string;

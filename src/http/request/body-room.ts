@@ -22,6 +22,8 @@ export const JSON_COPIES = 8;
 /** As bytes, as text, and in the pieces of both. */
 const STREAM_COPIES = 4;
 const STREAM_BYTES_MAX = 4 * 1024 * 1024;
+/** Of `memory-limit`. Memory that a client may keep for as long as it likes leaves this much to other requests. */
+const SPARE_SHARE = 1 / 8;
 const GARBAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** A stream polls for free memory at this interval, up to the time limit below. */
 const LOOK_MS = 50;
@@ -90,6 +92,13 @@ export class BodyRoom {
     if (!this.#has(bytes * copies)) throw noRoom(what);
     this.#takenBytes += bytes * copies;
     return bytes * copies;
+  }
+
+  /** Like `takeBytes`, for commands that wait until their client reads. @throws HutchError `overloaded` */
+  takeBacklog(bytes: number): number {
+    const spareBytes = (this.#memory?.limitBytes ?? 0) * SPARE_SHARE;
+    if (!this.#has(bytes * COPIES + spareBytes)) throw noRoom("the pipeline");
+    return this.takeBytes(bytes, "the pipeline");
   }
 
   /** For bytes that are allocated at once, which the guard then sees by itself. @throws HutchError `overloaded` */

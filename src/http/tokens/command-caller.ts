@@ -1,5 +1,5 @@
 /** A token's permissions for Redis commands, which check each key that they touch. */
-import type { CommandCaller } from "../../redis/bucket-commands.ts";
+import type { CommandCaller } from "../../redis/command-caller.ts";
 import type { Grant } from "./grant.ts";
 
 /** Runs the work of a command, and writes its line in the audit log. */
@@ -8,6 +8,7 @@ export type CommandAudit = CommandCaller["audited"];
 export class TokenCaller implements CommandCaller {
   readonly audited: CommandAudit;
   readonly addCost: (costMs: number) => void;
+  readonly onShortage: (() => void) | undefined;
   readonly #grantOf: () => Grant | undefined;
   readonly #bucket: string;
 
@@ -17,7 +18,9 @@ export class TokenCaller implements CommandCaller {
     bucket: string,
     audited: CommandAudit,
     addCost: (costMs: number) => void,
+    onShortage?: () => void,
   ) {
+    this.onShortage = onShortage;
     this.addCost = addCost;
     this.audited = audited;
     this.#grantOf = grantOf;

@@ -6,7 +6,7 @@
  * to add up separate metrics.
  */
 import type { Slots } from "../../quorum/rewrite-budget.ts";
-import type { CommandCaller } from "../bucket-commands.ts";
+import type { CommandCaller } from "../command-caller.ts";
 import { isReading, isWriting } from "../commands/command-table.ts";
 
 /** The gate of one connection. `http/gate/command-gate.ts` builds it from the guards of HTTP. */
@@ -23,7 +23,10 @@ export interface ClientGate {
   admit(name: string): void;
   /** Admission control lets a command begin at once. */
   readonly isOpen: boolean;
-  /** Calls `onTurn` once, when some commands may begin although the node is overloaded, unless `signal` aborts. */
+  /**
+   * Calls `onTurn` once, when some commands may begin although the node is overloaded, unless `signal` aborts. This
+   * wait and that of `mayBegin` have a deadline, at which `admit` refuses the commands that `onTurn` begins.
+   */
   waitForTurn(bucket: string, onTurn: () => void, signal: AbortSignal): void;
   /**
    * Returns false if commands of this name are expensive, and it is not their turn. `onTurn` is then called once, and
@@ -41,9 +44,10 @@ export interface ClientGate {
   /**
    * Says how many bytes of commands the connection keeps from now on.
    *
+   * @param isBacklog the further ones wait until the client reads its replies, so they leave memory to others
    * @throws HutchError `overloaded`, only where they are more than before
    */
-  hold(bytes: number): void;
+  hold(bytes: number, isBacklog?: boolean): void;
   /** Bytes from the socket. Those of refused commands are garbage, which the memory guard has to count. */
   received(bytes: number): void;
   /** The socket is no longer read, because its client reads no replies, and `bytes` of its commands wait. */

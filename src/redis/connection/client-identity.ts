@@ -29,7 +29,8 @@ export class ClientIdentity {
 
   /**
    * phpredis 5 cannot read a failed `EXEC`: it hangs, or in a pipeline reports success. It sends no handshake, and
-   * writes commands in capitals, as redigo and node-redis 4.6 do too. Older versions of ioredis write lower case.
+   * writes commands in capitals, as redigo, node-redis 4.6, redis-py 4 and redis-rb 5 do too. Older versions of ioredis
+   * write lower case.
    */
   mayBePhpredis(commandName: string): boolean {
     return !this.hasHandshake && commandName === commandName.toUpperCase();

@@ -1,7 +1,8 @@
 /** The databases of one connection: each is a bucket with a queue of its own, and one of them is selected. */
 import { HutchError } from "../../base/errors.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
-import { BucketCommands, type CommandCaller, type CommandWorld } from "../bucket-commands.ts";
+import { BucketCommands, type CommandWorld } from "../bucket-commands.ts";
+import type { CommandCaller } from "../command-caller.ts";
 import type { LeavingClient } from "../limits/paced-commands.ts";
 import type { ChannelScope } from "../pubsub/channel-commands.ts";
 import type { ClientGate } from "./client-gate.ts";

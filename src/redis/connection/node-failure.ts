@@ -24,6 +24,12 @@ export function nodeFailure(thrown: unknown): Failure {
   return new Failure(byteTextOf(`${redisCodeOf(thrown)} ${messageOf(thrown)}`));
 }
 
+/** The error of a failed `EXEC`, with a code for which phpredis throws. */
+export function inPlaceOfQueued(failure: Failure): Failure {
+  if (!failure.text.startsWith("ERR ")) return failure;
+  return new Failure(`EXECABORT Transaction discarded because of: ${failure.text}`);
+}
+
 /** False for the errors that Redis has too, such as `WRONGTYPE`. */
 export function isUnserved(thrown: unknown): boolean {
   return thrown instanceof Abandoned || !(thrown instanceof CommandError);

@@ -14,7 +14,7 @@ import { Words, isFlushMode } from "../words.ts";
 export const QUEUED_MAX = 10_000;
 export const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
 export const WATCHED_MAX = 100;
-const QUEUED = new Status("QUEUED");
+export const QUEUED: Status = new Status("QUEUED");
 
 export type Queued = readonly string[];
 

@@ -17,7 +17,7 @@ import { commandNamed, expectWords } from "../commands/command-table.ts";
 import { type DatabaseNode, Databases } from "./databases.ts";
 import type { LeavingClient } from "../limits/paced-commands.ts";
 import { GatheredReplies } from "./gathered-replies.ts";
-import { isUnserved, nodeFailure } from "./node-failure.ts";
+import { inPlaceOfQueued, isUnserved, nodeFailure } from "./node-failure.ts";
 import { CommandError, Failure, OK, Pairs, type Reply, Status } from "../reply.ts";
 import {
   type CommandLimits,
@@ -29,8 +29,8 @@ import {
 } from "./resp.ts";
 import type { TurnEnd } from "./turn-end.ts";
 import { SYNTAX_ERROR, Words, lengthOf } from "../words.ts";
-import { OpenTransaction, flushAll, isFlushAll } from "./open-transaction.ts";
-import { CutList, Pushes, type RespReply, shaped } from "./resp-shapes.ts";
+import { OpenTransaction, QUEUED, flushAll, isFlushAll } from "./open-transaction.ts";
+import { Pushes, type RespReply, shaped } from "./resp-shapes.ts";
 import { REDIS_VERSION, SERVER_COMMANDS, hasSection } from "./server-commands.ts";
 import { type Stalls, StallWatch } from "./stall-watch.ts";
 import { subscriberReply } from "../pubsub/subscribe-commands.ts";
@@ -48,7 +48,7 @@ export interface RespNode extends DatabaseNode {
 }
 
 interface Answer {
-  reply: RespReply | CutList | undefined;
+  reply: RespReply | undefined;
   /** The protocol version when the command arrived. */
   version: RespVersion;
   readonly places: number;
@@ -58,6 +58,8 @@ interface Answer {
   readonly messageBytes?: number;
   /** Set for `EXEC`. */
   readonly gathered?: GatheredReplies | undefined;
+  /** Set for a queued command, and for its `EXEC`, if the client may be phpredis (`#spreadFailure`). */
+  readonly isForPhpredis?: boolean;
 }
 
 /** The slots for one client's commands in flight. Further commands wait. */
@@ -253,6 +255,10 @@ export class RespConnection implements SocketClient {
     return this.#outlet.isFull && !this.#client.isGone;
   }
 
+  get #hasInput(): boolean {
+    return this.#reader.heldBytes > 0 || this.#heldBack !== undefined;
+  }
+
   /** Advances once for all input that arrives in the same turn of the loop. */
   #advanceSoon(): void {
     if (this.#isAdvancing) return;
@@ -286,8 +292,7 @@ export class RespConnection implements SocketClient {
   }
 
   #waitsAfterStall(admitted: number): boolean {
-    const hasInput = this.#reader.heldBytes > 0 || this.#heldBack !== undefined;
-    if (!hasInput || this.#isEnding) return false;
+    if (!this.#hasInput || this.#isEnding) return false;
     if (!this.#stall.isWaiting) void this.#stall.beginWait()?.then(() => this.#advance(admitted));
     return this.#stall.isWaiting;
   }
@@ -304,7 +309,7 @@ export class RespConnection implements SocketClient {
     if (!this.#isAdmitted) return false;
     const bytes = this.#reader.memoryBytes;
     try {
-      this.#hold((bytes - this.#backlogBytes) * BACKLOG_SHARE);
+      this.#hold((bytes - this.#backlogBytes) * BACKLOG_SHARE, true);
       this.#backlogBytes = bytes;
       if (bytes < BACKLOG_BYTES_MAX) return true;
     } catch (thrown) {
@@ -315,9 +320,9 @@ export class RespConnection implements SocketClient {
   }
 
   /** @throws HutchError `overloaded` */
-  #hold(furtherBytes: number): void {
+  #hold(furtherBytes: number, isBacklog = false): void {
     const waitingBytes = this.#transaction.heldBytes + this.#backlogBytes * BACKLOG_SHARE;
-    this.#gate.hold(this.#commandBytes + waitingBytes + furtherBytes);
+    this.#gate.hold(this.#commandBytes + waitingBytes + furtherBytes, isBacklog);
   }
 
   /**
@@ -374,7 +379,7 @@ export class RespConnection implements SocketClient {
 
   /** Returns whether any command is waiting. The socket is not read meanwhile, beyond `PIECE_BYTES`. */
   #waitForTurn(): boolean {
-    if (this.#reader.heldBytes === 0 && this.#heldBack === undefined) return false;
+    if (!this.#hasInput) return false;
     if (this.#isWaiting) return true;
     this.#isWaiting = true;
     const onTurn = (): void => {
@@ -411,9 +416,10 @@ export class RespConnection implements SocketClient {
     const observed = this.#gate.observe(name, operation);
     const gathered =
       name === "EXEC" ? new GatheredReplies(this.#node.world.clock, this.#waits) : undefined;
-    const isListDue = name === "EXEC" && this.#identity.mayBePhpredis(words[0]!);
-    const listLength = isListDue ? this.#transaction.length : 0;
-    let reply: RespReply | CutList | Promise<RespReply>;
+    const isForPhpredis =
+      (isQueued || (name === "EXEC" && this.#transaction.length > 0)) &&
+      this.#identity.mayBePhpredis(words[0] ?? "");
+    let reply: RespReply | Promise<RespReply>;
     try {
       this.#guard(name, words.length, bytes);
       if (command?.isWrite === true && !isQueued && this.#databases.selected.hasDefaultTtl)
@@ -421,22 +427,24 @@ export class RespConnection implements SocketClient {
       const isPlain = command !== undefined && !isQueued && this.#subscriber.count === 0;
       reply = isPlain ? this.#onKeys(name, words) : this.#replyTo(name, words, observed, gathered);
     } catch (thrown) {
-      reply = this.#failedReply(thrown, observed, listLength);
+      reply =
+        isForPhpredis && !isQueued ? Promise.reject(thrown) : this.#failureOf(thrown, observed);
     }
-    const places =
-      (command?.isWrite === true ? 1 : READING_PLACES) + Math.floor(textBytes / PLACE_BYTES);
+    // A `QUEUED` that is withheld must leave a slot for the next command.
+    const places = reply === QUEUED ? 1 : placesOf(command?.isWrite === true, textBytes);
     const answer: Answer = {
       reply: undefined,
       version: this.#version,
       places,
       commandBytes,
       gathered,
+      isForPhpredis,
     };
     this.#answers.push(answer);
     this.#places += places;
     this.#commandBytes += commandBytes;
     if (!(reply instanceof Promise)) answer.reply = ended(observed, reply);
-    else this.#settleLater(answer, reply, observed, listLength);
+    else this.#settleLater(answer, reply, observed);
     return true;
   }
 
@@ -472,30 +480,38 @@ export class RespConnection implements SocketClient {
     }
   }
 
-  #settleLater(
-    answer: Answer,
-    reply: Promise<RespReply>,
-    observed: ObservedCommand,
-    listLength: number,
-  ): void {
+  #settleLater(answer: Answer, reply: Promise<RespReply>, observed: ObservedCommand): void {
     const end = this.#gate.begin();
-    const settle = (later: RespReply | CutList): void => {
+    const settle = (later: RespReply): void => {
       answer.reply = ended(observed, later);
       answer.gathered?.sending();
-      if (this.#answers[0] === answer) this.#advanceSoon();
+      if (this.#answers[0] === answer || answer.isForPhpredis) this.#advanceSoon();
       end();
     };
-    reply.then(settle, (thrown: unknown) =>
-      settle(this.#failedReply(thrown, observed, listLength)),
-    );
+    reply.then(settle, (thrown: unknown) => {
+      const failure = this.#failureOf(thrown, observed);
+      if (answer.isForPhpredis && isUnserved(thrown)) this.#spreadFailure(answer, failure);
+      settle(failure);
+    });
   }
 
-  /** @param listLength the commands of an `EXEC` whose client may need a list; otherwise 0 */
-  #failedReply(thrown: unknown, observed: ObservedCommand, listLength: number): Failure | CutList {
-    const failure = this.#failureOf(thrown, observed);
-    if (listLength === 0 || !isUnserved(thrown)) return failure;
-    this.stop();
-    return new CutList(failure, listLength);
+  /**
+   * phpredis overlooks the error of `EXEC`. It notices one in place of the last `QUEUED`, which a pipeline has not got
+   * yet, and otherwise the end of the connection. Other libraries resend a pipeline that lacks a reply, so the
+   * connection stays if commands follow.
+   */
+  #spreadFailure(exec: Answer, failure: Failure): void {
+    const before = this.#answers[this.#answers.indexOf(exec) - 1];
+    if (before?.reply === QUEUED) before.reply = inPlaceOfQueued(failure);
+    else if (this.#answers.at(-1) === exec && !this.#hasInput) this.stop();
+  }
+
+  /** Whether the error of `EXEC` may still replace a `QUEUED`. A client that has sent more does not wait for it. */
+  #isWithheld(at: number): boolean {
+    if (!this.#answers[at]!.isForPhpredis) return false;
+    const next = this.#answers[at + 1];
+    if (next !== undefined) return next.isForPhpredis === true && next.reply === undefined;
+    return this.#hasInput && !this.#isEnding && !this.#hasInputEnded;
   }
 
   #replyTo(
@@ -626,7 +642,9 @@ export class RespConnection implements SocketClient {
     let count = 0;
     for (const { reply, version, places, commandBytes, messageBytes, gathered } of this.#answers) {
       if (reply === undefined || scratch.length > PIECE_BYTES) break;
-      if (!this.#client.isGone && !this.#write(reply, version)) break;
+      if (reply === QUEUED && this.#isWithheld(count)) break;
+      if (!this.#client.isGone && !this.#replyWriter.write(scratch, reply, version, PIECE_BYTES))
+        break;
       this.#places -= places;
       this.#commandBytes -= commandBytes;
       if (messageBytes !== undefined) this.#subscriber.sent(messageBytes);
@@ -642,16 +660,10 @@ export class RespConnection implements SocketClient {
     if (scratch.length > PIECE_BYTES) this.#node.world.guard?.noteGarbage(2 * scratch.length);
     return true;
   }
+}
 
-  /** Returns whether the reply is complete, and otherwise goes on at the next call. */
-  #write(reply: RespReply | CutList, version: RespVersion): boolean {
-    if (!(reply instanceof CutList))
-      return this.#replyWriter.write(scratch, reply, version, PIECE_BYTES);
-    if (!this.#write(reply.items, version)) return false;
-    scratch.length -= "\r\n".length;
-    this.#client.isGone = true;
-    return true;
-  }
+function placesOf(isWrite: boolean, textBytes: number): number {
+  return (isWrite ? 1 : READING_PLACES) + Math.floor(textBytes / PLACE_BYTES);
 }
 
 function onlyReplies(name: string): boolean {
@@ -659,7 +671,7 @@ function onlyReplies(name: string): boolean {
 }
 
 /** Some refusals are replies, and were never thrown. */
-function ended(observed: ObservedCommand, reply: RespReply | CutList): RespReply | CutList {
+function ended(observed: ObservedCommand, reply: RespReply): RespReply {
   if (reply instanceof Failure && !observed.hasFailed) observed.fail(new CommandError(reply.text));
   observed.end();
   return reply;

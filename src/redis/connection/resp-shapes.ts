@@ -2,7 +2,7 @@
  * The RESP type of a reply, apart from its content. It follows from the command, so it does not
  * travel between nodes.
  */
-import type { Failure, Reply } from "../reply.ts";
+import type { Reply } from "../reply.ts";
 
 /** A set in RESP3, a list in RESP2. */
 export class Members {
@@ -19,19 +19,6 @@ export class Pushes {
 
   constructor(frames: readonly (readonly Reply[])[]) {
     this.frames = frames;
-  }
-}
-
-/**
- * A failed `EXEC` for a client that may be phpredis 5: the error for each command, without the last line's end, after
- * which the connection closes. phpredis needs a list, and throws at its first line. Other libraries would overlook the
- * errors in a whole list, and report the broken connection.
- */
-export class CutList {
-  readonly items: readonly Failure[];
-
-  constructor(failure: Failure, length: number) {
-    this.items = Array.from({ length }, () => failure);
   }
 }
 

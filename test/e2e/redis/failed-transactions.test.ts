@@ -43,7 +43,8 @@ testUnless(lacking("phpredis"))("ioredis, node-redis and phpredis throw", () => 
         expect(await client.info("memory")).toMatch(/^used_memory:[1-9]\d{6,}\r$/m);
         await client.quit();
       }
-      expect(await Bun.$`php -r ${PHP} ${port}`.text()).toBe("UNAVAILABLE UNAVAILABLE ");
+      // Outside a pipeline it reports the end of its connection.
+      expect(await Bun.$`php -r ${PHP} ${port}`.text()).toBe("Connection UNAVAILABLE ");
     },
     { argsOf },
   );

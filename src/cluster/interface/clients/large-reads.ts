@@ -62,7 +62,7 @@ export class LargeReads {
   /** @param place of a read that has not waited since it was admitted */
   #within(read: LargeRead, need: Need, place?: KeyPlace): Reading {
     const deadlineMs = read.startedMs + WAITING_SHARE * read.request.timeoutMs;
-    const waiting = this.#memory.take(read.bucket, need, deadlineMs);
+    const waiting = this.#memory.take(read.bucket, need, deadlineMs, read.request.onShortage);
     if (waiting === undefined) return this.#holding(read, need, place);
     return waiting.then(() => this.#holding(read, need));
   }

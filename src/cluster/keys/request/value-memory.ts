@@ -42,12 +42,15 @@ export interface Need {
 interface Waiting extends Claim {
   readonly need: Need;
   readonly begin: () => void;
+  readonly onShortage: (() => void) | undefined;
 }
 
 export class ValueMemory implements Permits<Waiting> {
   readonly #node: NodeParts;
   readonly #semaphore: FairSemaphore<Waiting>;
   readonly #limitBytes: number;
+  /** The waiters whose `onShortage` has not been called yet. */
+  readonly #untold = new Set<Waiting>();
   #heldBytes = 0;
   #aheadBytes = 0;
   #unsampledBytes = 0;
@@ -81,21 +84,28 @@ export class ValueMemory implements Permits<Waiting> {
     return true;
   }
 
-  /** Returns `undefined` if the memory is free. Rejects with `overloaded` at the deadline. */
-  take(bucket: string, need: Need, deadlineMs: number): Promise<void> | undefined {
+  /**
+   * Returns `undefined` if the memory is free. Rejects with `overloaded` at the deadline.
+   *
+   * @param onShortage is called once if the process lacks memory during the wait; a busy pool is no reason
+   */
+  take(
+    bucket: string,
+    need: Need,
+    deadlineMs: number,
+    onShortage?: () => void,
+  ): Promise<void> | undefined {
     // A request that may be small must not wait behind those for which the process has no memory.
     const lane = need.isGuarded ? bucket : `${bucket}/`;
     if (this.#semaphore.waitingCount === 0 && this.hasRoomFor({ need })) return this.#hold(need);
     return new Promise((begin, reject) => {
-      const refuse = (): void => reject(noMemory());
-      this.#semaphore.wait("", lane, {
-        need,
-        bytes: 0,
-        deadlineMs,
-        signal: undefined,
-        begin,
-        refuse,
-      });
+      const refuse = (): void => {
+        this.#untold.delete(waiting);
+        reject(noMemory());
+      };
+      const waiting = { need, bytes: 0, deadlineMs, signal: undefined, begin, refuse, onShortage };
+      if (onShortage !== undefined) this.#untold.add(waiting);
+      this.#semaphore.wait("", lane, waiting);
       this.#serveAfter(0);
     });
   }
@@ -113,8 +123,15 @@ export class ValueMemory implements Permits<Waiting> {
     this.#timer = this.#node.clock.after(delayMs, () => {
       this.#isServeDue = false;
       this.#semaphore.serve();
+      if (this.#isShort) this.#tellShortage();
       this.#serveAfter(LOOK_MS);
     });
+  }
+
+  #tellShortage(): void {
+    const untold = [...this.#untold];
+    this.#untold.clear();
+    for (const { onShortage } of untold) onShortage?.();
   }
 
   weightOf({ need }: Waiting): number {
@@ -148,9 +165,10 @@ export class ValueMemory implements Permits<Waiting> {
     return this.#isShort && !waiting.need.isGuarded && this.hasRoomFor(waiting);
   }
 
-  grant({ need, begin }: Waiting): void {
-    this.#hold(need);
-    begin();
+  grant(waiting: Waiting): void {
+    this.#untold.delete(waiting);
+    this.#hold(waiting.need);
+    waiting.begin();
   }
 
   #hold(need: Need): undefined {

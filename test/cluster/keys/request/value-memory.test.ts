@@ -65,6 +65,23 @@ describe.each([
       );
   });
 
+  test("holds up no small read of another Redis connection", () => {
+    memory.isShort = false;
+    const pipeline = times(16).map(() => "GET k0");
+    // The node learns that these calls are expensive.
+    for (const _ of times(4)) new SimRedis(cluster, 0).ask(...pipeline);
+    runShort();
+    const clients = times(60).map(() => new SimRedis(cluster, 0));
+    for (const client of clients) void client.send(...pipeline);
+    cluster.world.run(100);
+    const other = new SimRedis(cluster, 0);
+    void other.send("GET small");
+    cluster.world.run(200);
+    expect(other.raw).toEqual(["$1\r\ns\r\n"]);
+    for (const { connection } of clients) connection.closed();
+    cluster.world.run(3000);
+  });
+
   test("is refused at its deadline, unless it keeps no value", () => {
     runShort();
     expect(codeOf(get(cluster, 0, "k1"))).toBe("503 overloaded");
