@@ -8,15 +8,18 @@
  * The npm packages are installed here. The other programs need Python with redis-py and Django 4 or later (`PYTHON`
  * names the interpreter), and Debian's redis-tools, ruby-activesupport, ruby-redis, php-laravel-framework, php-redis,
  * golang-go and golang-github-gomodule-redigo-dev.
+ *
+ * The name `failures` stands for the table of `redis-failures.ts`. It also needs redis-py 4 (Debian 12's python3-redis,
+ * or the interpreter in `PYTHON_WITH_REDIS_4`), and redis-rb 5 with its dependencies in the load path `REDIS_RB_5`.
  */
 import { join } from "node:path";
 import { type ClusterProcess, withCluster } from "../../test/harness/node-process.ts";
 import { freePort } from "../../test/harness/free-port.ts";
 import { untilAllUp } from "../../test/harness/cluster-eyes.ts";
+import { GO_RUN, PYTHON, passesFailures } from "./redis-failures.ts";
 
 const FOLDER = join(import.meta.dir, "redis-applications");
 const PROGRAM_MS_MAX = 120_000;
-const PYTHON = process.env["PYTHON"] ?? "python3";
 /** Buckets without `properties` have no chosen kind. */
 const SET_UPS: readonly SetUp[] = [
   { name: "default settings", multiKey: "refuse" },
@@ -36,7 +39,7 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   "redis-cli": ["bash", "redis-cli.sh"],
   clients: ["node", "clients.js"],
   "node-redis-4": ["node", "node-redis-4.js"],
-  redigo: ["env", "GO111MODULE=off", "GOPATH=/usr/share/gocode", "go", "run", "redigo.go"],
+  redigo: [...GO_RUN, "redigo.go"],
   channels: ["node", "channels.js"],
   limiters: ["node", "limiters.js"],
   bullmq: ["node", "bullmq.js"],
@@ -46,10 +49,11 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   laravel: ["php", "laravel-cache.php"],
 };
 
-const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PROGRAMS);
-const unknown = names.find((name) => !Object.hasOwn(PROGRAMS, name));
+const NAMES = [...Object.keys(PROGRAMS), "failures"];
+const names = process.argv.length > 2 ? process.argv.slice(2) : NAMES;
+const unknown = names.find((name) => !NAMES.includes(name));
 if (unknown !== undefined) {
-  console.log(`No program "${unknown}": there are ${Object.keys(PROGRAMS).join(", ")}`);
+  console.log(`No program "${unknown}": there are ${NAMES.join(", ")}`);
   process.exit(64);
 }
 
@@ -68,15 +72,19 @@ async function succeeds(command: readonly string[], variables: object = {}): Pro
 }
 
 /** Returns the names of the programs that failed. */
-async function runPrograms(setUp: SetUp, ports: readonly number[]): Promise<string[]> {
+async function runPrograms(
+  cluster: ClusterProcess,
+  setUp: SetUp,
+  ports: readonly number[],
+): Promise<string[]> {
   const [REDIS_URL, OTHER_REDIS_URL] = ports.map((port) => `redis://127.0.0.1:${port}`);
   const failed: string[] = [];
   for (const name of names) {
     console.log(`\n=== ${name}, with ${setUp.name}`);
-    if (
-      !(await succeeds(PROGRAMS[name]!, { REDIS_URL, OTHER_REDIS_URL, MULTI_KEY: setUp.multiKey }))
-    )
-      failed.push(`${name} (${setUp.name})`);
+    const hasPassed = await (name === "failures"
+      ? passesFailures(cluster, REDIS_URL!)
+      : succeeds(PROGRAMS[name]!, { REDIS_URL, OTHER_REDIS_URL, MULTI_KEY: setUp.multiKey }));
+    if (!hasPassed) failed.push(`${name} (${setUp.name})`);
   }
   return failed;
 }
@@ -114,7 +122,7 @@ for (const setUp of SET_UPS) {
     await untilAllUp(cluster);
     if (properties !== undefined)
       for (const bucket of BUCKETS) await chooseKind(cluster, bucket, properties);
-    failures.push(...(await runPrograms(setUp, ports)));
+    failures.push(...(await runPrograms(cluster, setUp, ports)));
   };
   await withCluster(ports.length, run, { args, argsOf });
 }
