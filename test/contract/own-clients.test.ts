@@ -84,7 +84,11 @@ async function useDashboard(url: string) {
     await key.put({ bytes: Uint8Array.of(1), ttl: "1h", metadata: { a: "b" } }, "ALL");
     const reading = await key.read("ALL", AbortSignal.timeout(20_000));
     await dashboard.patch("ui", "n", '{"increment":1}');
-    await new KeyOfBucket("ui", keyOfText("n")).patch('{"increment":1}', "ALL");
+    await new KeyOfBucket("ui", keyOfText("n")).patch(
+      { json: '{"increment":1}' },
+      undefined,
+      "ALL",
+    );
     await dashboard.list("ui", { prefix: "a", delimiter: "/", limit: 10 });
     await key.delete(key.conditionOn(reading), "ALL");
   } finally {

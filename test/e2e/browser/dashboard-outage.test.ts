@@ -121,7 +121,14 @@ describeUnless(noBrowser)("the dashboard of four nodes", () => {
 
   test("the headline names exactly the buckets that fail while a node is down", async () => {
     await go("#/conflicts");
-    await page.getByText("All keys were scanned: 6 keys in 6 buckets.").waitFor();
+    // A node that has just paused serves no listing, and one bucket has no other replica.
+    const whole = page.getByText("All keys were scanned: 6 keys in 6 buckets.");
+    await until("a scan is complete", async () => {
+      await whole.or(page.getByRole("heading", { name: "The scan is incomplete" })).waitFor();
+      if (await whole.isVisible()) return true;
+      await page.reload();
+      return false;
+    });
     await cluster.kill(3);
     await go("#/");
     await page.getByRole("heading", { name: "n4 is down" }).waitFor();
