@@ -124,9 +124,9 @@ export const SETTINGS = {
     "The port for Redis clients (RESP), usually 6379. It uses the host, tokens and certificate of listen. 0 turns " +
     "it off."),
   http2: setting("node", toggle(), false,
-    "Serves HTTP/2 beside HTTP/1.1 to clients: by ALPN with TLS, and by prior knowledge without. Small reads " +
-    "get faster. A response that its client does not read then stays in memory while the connection is in use, a " +
-    "draining node cannot send a connection away, and large uploads from far away are slower."),
+    "Serves HTTP/2 beside HTTP/1.1 to clients: by ALPN with TLS, and by prior knowledge without. One connection " +
+    "then carries many requests. But a response that its client does not read stays in memory while the connection " +
+    "is in use, a draining node cannot send a connection away, and large uploads from far away are slower."),
   redisFailover: setting("node", toggle(), false,
     "Closes the Redis port while the node starts or is cut off from most others, so that clients connect to another " +
     "node. The last survivor of three nodes then serves no Redis client, even for caches."),
