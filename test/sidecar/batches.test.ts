@@ -36,6 +36,8 @@ async function startBusy(tokens: readonly string[] = ["a"]) {
     nowMs: () => 0,
     alarm: (ms, ring) => (ms === GRACE_MS && setTimeout(ring, 0), () => undefined),
     random: () => 0,
+    // The ring is not read. It would come from a mock, whose response says that the node takes no batches.
+    send: () => NEVER,
     async sendEncoded(url, init) {
       if (url.endsWith("/busy")) return NEVER;
       const isBatch = url.endsWith("/v1/batch");
