@@ -61,6 +61,8 @@ for (const [limitMiB, valueBytesMax, scripts] of [
     async () => {
       const port = freePort();
       const args = ["--redis-port", `${port}`, "--memory-limit", `${limitMiB}MiB`];
+      // A script takes seconds of CPU time to reach the limit, and may get only a fifth of a core.
+      args.push("--request-timeout", "60s");
       await withNode(async (node) => {
         const body = JSON.stringify({ valueBytesMax });
         expect((await fetch(`${node.url}/v1/buckets/app`, { method: "PUT", body })).ok).toBe(true);
