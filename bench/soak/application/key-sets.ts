@@ -15,6 +15,8 @@ export const BUCKETS: BucketDeclarations = {
   logins: { conflicts: "lww" },
   pages: { cache: { bytesMax: "2MiB" } },
   accounts: { strong: true },
+  // Otherwise the first Redis write would make it strong, under load and while the nodes are cold.
+  app: { strong: true },
 };
 
 const TEXT = { codec: text() };
