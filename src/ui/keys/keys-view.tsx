@@ -59,7 +59,7 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
         onWriteLevel={setWriteLevel}
       />
       <div class={`keys-both ${at.key === undefined ? "" : "is-open"}`}>
-        <Listing {...{ at, pages, openId, isCache }} error={buckets.error} />
+        <Listing {...{ at, pages, openId, isCache }} buckets={buckets} />
         {at.key !== undefined && BUCKET_NAME.test(at.bucket) && (
           <KeyPanel
             key={`${at.bucket}/${openId}/${at.isNew}`}
@@ -173,17 +173,16 @@ interface ListingProps {
   readonly openId: string;
   /** The keys of a cache cannot be listed. */
   readonly isCache: boolean;
-  /** Why there are no buckets to choose from. */
-  readonly error: string;
+  readonly buckets: Loaded<readonly BucketFacts[]>;
 }
 
-function Listing({ at, pages, openId, isCache, error }: ListingProps): preact.JSX.Element {
+function Listing({ at, pages, openId, isCache, buckets }: ListingProps): preact.JSX.Element {
   const { value: page } = pages;
   const isEmpty = page !== undefined && isEmptyPage(page);
   return (
     <section class="card keys-listing" aria-label="List of keys" aria-busy={pages.isLoading}>
       <Crumbs at={at} />
-      <Failure words={error} />
+      <Failure words={buckets.error} />
       <Failure words={pages.error} onAgain={pages.again} />
       {page?.partial === true && (
         <p class="notice is-bad" role="alert">
@@ -202,7 +201,7 @@ function Listing({ at, pages, openId, isCache, error }: ListingProps): preact.JS
         <p class="soft">No keys here{at.prefix.bytes.length > 0 && " with this prefix"}.</p>
       )}
       {at.bucket !== "" && !BUCKET_NAME.test(at.bucket) && <Failure words={NO_SUCH_NAME} />}
-      {at.bucket === "" && error === "" && (
+      {at.bucket === "" && buckets.value?.length === 0 && (
         <p class="soft">There are no buckets yet. Type a bucket name above.</p>
       )}
       {page !== undefined && !isEmpty && (

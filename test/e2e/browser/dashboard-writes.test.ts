@@ -562,6 +562,18 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     await own.close();
   });
 
+  test("Keys says nothing of the buckets until it has them", async () => {
+    const own = await watchedPage(browser, [node.url]);
+    const loaded = Promise.withResolvers<void>();
+    await own.page.route(/\/v1\/buckets$/, (route) => loaded.promise.then(() => route.continue()));
+    await own.page.goto(`${node.url}/ui#/keys`);
+    const list = own.page.getByRole("region", { name: "List of keys" });
+    expect(await list.innerText()).not.toContain("no buckets");
+    loaded.resolve();
+    await own.page.waitForURL(/#\/keys\/\w/);
+    await own.close();
+  });
+
   test("every write had an idempotency key of its own, for a browser may repeat it", () => {
     expect(idempotencyKeys.length).toBeGreaterThan(5);
     expect(idempotencyKeys).not.toContain(undefined);
