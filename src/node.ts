@@ -17,7 +17,6 @@ import { ClusterBootstrap } from "./node/cluster-bootstrap.ts";
 import type { ClusterNode } from "./cluster/cluster-node.ts";
 import { recoverBucketsAtStart } from "./cluster/whole-buckets/bucket-changes/bucket-recovery.ts";
 import { dueOfEntry, retainEntries } from "./cluster/local/keyspace/replica-store.ts";
-import { isNewestIn } from "./cluster/local/node/cluster-version.ts";
 import type { LocalNode } from "./cluster/local/node/local-node.ts";
 import { saveLayouts, storedLayouts } from "./cluster/membership/layout/layout-store.ts";
 import type { Config } from "./config.ts";
@@ -95,7 +94,7 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
     const owner = { ...directory.logOwner, wasClean: directory.wasClean };
     // The lost writes come from the other replicas, if there are any.
     const onDamagedLog = isAlone || directory.wasWholeCluster ? "refuse" : "quarantine";
-    const storeOptions = storeOptionsOf(config, ports.memory, retention, directory);
+    const storeOptions = storeOptionsOf(config, ports.memory, retention);
     store = await Store.open(ports, { ...storeOptions, onDamagedLog }, owner);
     ports.memory?.onShortage?.(() => store?.releaseMemory());
     ports.memory?.onMapLimit?.((mappedBytesMax) => store?.limitMaps(mappedBytesMax));
@@ -175,7 +174,6 @@ function storeOptionsOf(
   config: Config,
   memory: MemoryPressure | undefined,
   retention: Retention,
-  directory: DataDirectory,
 ): StoreOptions {
   const most = Math.floor((memory?.limitBytes ?? Infinity) / MEMTABLES_IN_MEMORY);
   const memtableBytes = Math.min(config.memtableBytes, most);
@@ -186,7 +184,6 @@ function storeOptionsOf(
     memtableBytes,
     blockCacheBytes: blockShareBytes(memory, config),
     prefixFilterBytes: (memory?.limitBytes ?? Infinity) * PREFIX_FILTER_SHARE,
-    writesPrefixFilters: () => isNewestIn(directory.identity),
     flushJitter: FLUSH_JITTER,
     retention: retained,
     mayScrub,

@@ -40,8 +40,7 @@ async function filled(keyCount: number): Promise<Filled> {
   const ports = createBunPorts({ dataDir: temporaryDirectory("prefixes"), logger: silentLogger });
   const { disk, clock, random } = ports;
   const { identity, wasClean } = DataDirectory.open(disk, clock, random, "bench", PARTITIONS);
-  const options = { ...DEFAULT_STORE_OPTIONS, writesPrefixFilters: (): boolean => true };
-  const store = await Store.open(ports, options, { ...identity, wasClean });
+  const store = await Store.open(ports, DEFAULT_STORE_OPTIONS, { ...identity, wasClean });
   for (let first = 0; first < keyCount; first += BATCH_KEYS) {
     const batch = new WriteBatch();
     for (let count = first; count < first + BATCH_KEYS; count++) {

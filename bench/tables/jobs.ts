@@ -37,7 +37,6 @@ const environment = {
 const common = {
   blockBytes: 2048,
   blobValueBytes: Infinity,
-  hasPrefixFilter: true,
   isUncompressed: compression !== "zstd",
 };
 

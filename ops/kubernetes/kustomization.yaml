@@ -23,4 +23,4 @@ images:
   # Where you have pushed the image of ops/docker/Dockerfile.
   - name: hutch
     newName: hutch
-    newTag: 0.14.0
+    newTag: 0.15.0

@@ -17,7 +17,7 @@ import { type Executables, type Step, upgrade, wholeLife } from "./deploy/lives.
 import { Site, whyNoSite } from "./deploy/site.ts";
 import { cannotRun, ROOT, run } from "./programs.ts";
 
-const RELEASE = "5e5bf1c";
+const RELEASE = "04587a6";
 const PACKAGES = ["systemd", "systemd-sysv", "dbus", "openssh-server"];
 const LOGS = join(ROOT, "build", "drill-deploy");
 const LIVES = { life: wholeLife, upgrade } as const;

@@ -95,7 +95,8 @@ export type Note = ReportOf<typeof NOTE>;
 /** The cluster version as one node knows it. Versions are named by their releases. */
 export interface VersionState {
   readonly current: string;
-  readonly newest: string;
+  /** The version to which it rises when all members run this node's release. */
+  readonly target: string;
   /** The members that run an older release, or whose release is not known. */
   readonly heldBackBy: readonly string[];
 }

@@ -52,7 +52,7 @@ export function isWholeReplacement({ actor }: { readonly actor: Actor }): boolea
   return actor.startsWith(MARKS.whole);
 }
 
-/** The entry of the replacement that has won. A state that has one cannot be given to 0.13.0. */
+/** The entry of the replacement that has won. */
 export function winnerOf<Entry extends VectorEntry>(state: readonly Entry[]): Entry | undefined {
   let winner: Entry | undefined;
   for (const entry of state)

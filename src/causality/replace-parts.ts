@@ -14,8 +14,8 @@
 import { type Actor, joinActor, nodeOf } from "./actor.ts";
 import { type ChangeSetting, PARTS_MAX, expectFewParts } from "./change-parts.ts";
 import { isDead } from "./distinct.ts";
-import { shownParts, shownValues } from "./fold.ts";
-import { type ReplacementForm, initialActorOf, winnerOf } from "./initial-parts.ts";
+import { shownValues } from "./fold.ts";
+import { initialActorOf, winnerOf } from "./initial-parts.ts";
 import { memoOfReplaced } from "./memos.ts";
 import {
   LIST_MARK,
@@ -27,13 +27,10 @@ import {
   isListMark,
 } from "./parts.ts";
 import { type Payload, plainValue, tombstone } from "./payload.ts";
-import { piecesOf } from "./pieces.ts";
 import type { Record } from "./record.ts";
 import { type DottedValue, append, merge } from "./siblings.ts";
 
 export interface ReplaceSetting extends ChangeSetting {
-  /** `fieldwise` while a node of 0.13.0 may get the record. */
-  readonly form: ReplacementForm;
   /** The bucket's limit for the parts of a value. */
   readonly bytesMax: number;
   /** The request removes the expiry. */
@@ -44,9 +41,8 @@ export interface ReplaceSetting extends ChangeSetting {
 
 /** @param json as `readChange` has validated it. Throws `value-too-large` beyond `PARTS_MAX`. */
 export function replaceParts(before: Record, json: string, setting: ReplaceSetting): Record {
-  const { actor, counter, hlc, form, bytesMax } = setting;
-  const whole: unknown = JSON.parse(json);
-  const parts = form === "whole" ? exactParts(whole, bytesMax) : fieldwiseParts(whole, before);
+  const { actor, counter, hlc, bytesMax } = setting;
+  const parts = exactParts(JSON.parse(json), bytesMax);
   expectFewParts(countOfParts(parts));
   const expiresAtMs = expiryAfter(before, setting);
   const first = firstDot(before, setting);
@@ -72,13 +68,12 @@ export function replaceParts(before: Record, json: string, setting: ReplaceSetti
  */
 function firstDot(
   before: Record,
-  { actor, counter, form, rank = counter }: ReplaceSetting,
+  { actor, counter, rank = counter }: ReplaceSetting,
 ): { readonly actor: Actor; readonly counter: number } {
-  const first =
-    form === "whole" ? Math.max(rank, (winnerOf(before)?.counterMax ?? 0) + 1) : counter;
-  if (first === counter) return { actor: initialActorOf(actor, form), counter };
+  const first = Math.max(rank, (winnerOf(before)?.counterMax ?? 0) + 1);
+  if (first === counter) return { actor: initialActorOf(actor, "whole"), counter };
   const once = joinActor(nodeOf(actor), counter % 2 ** 31);
-  return { actor: initialActorOf(once, form), counter: first };
+  return { actor: initialActorOf(once, "whole"), counter: first };
 }
 
 /** The expiry of the request applies, as for a PUT. Without one, a live key keeps its own. */
@@ -102,18 +97,6 @@ function exactParts(whole: unknown, bytesMax: number): readonly Part[] {
   const parts = partsOf(whole, listOf);
   if (countOfParts(parts) <= PARTS_MAX && bytesOfParts(parts) <= bytesMax) return parts;
   return partsOf(whole, (field, texts) => (isSet(texts) ? membersOf(field, texts) : undefined));
-}
-
-/** As 0.13.0 writes it: a list is sorted into a set if it is the whole value, or replaces a set. */
-function fieldwiseParts(whole: unknown, before: Record): readonly Part[] {
-  if (Array.isArray(whole)) return membersOf(WHOLE_KEY, asSet(textsOf(whole)));
-  const members = shownParts(piecesOf(before).parts).filter(({ part }) => part.type === "member");
-  const sets = new Set(members.map(({ part }) => part.field));
-  return partsOf(whole, (field, texts) =>
-    isSet(texts) || (texts.length > 0 && sets.has(field))
-      ? membersOf(field, asSet(texts))
-      : undefined,
-  );
 }
 
 /** @param whole a number or an object */

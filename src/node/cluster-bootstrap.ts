@@ -84,7 +84,7 @@ export class ClusterBootstrap implements PeerHandler {
       logger,
       handler: this,
       compression: ports.compression,
-      hello: () => this.#answeringHello(),
+      hello,
       nameOf,
       isDuplicate: (node, incarnation) =>
         this.#cluster?.membership.duplicates.isDuplicate(node, incarnation) ?? false,
@@ -100,7 +100,7 @@ export class ClusterBootstrap implements PeerHandler {
     const { clusterId, nodeId, isFormed, generation, peerVersionMin } = this.#directory.identity;
     const id = hex(nodeId);
     return {
-      versions: { min: Math.max(VERSIONS.min, peerVersionMin), max: VERSIONS.max },
+      versions: { min: peerVersionMin, max: this.#versionMax },
       purpose: "member",
       clusterId: isFormed ? clusterId : NO_CLUSTER,
       clusterName: this.#own.cluster,
@@ -109,15 +109,8 @@ export class ClusterBootstrap implements PeerHandler {
     };
   }
 
-  /** A founder learns of a simulated node of the previous release from this, and the members from gossip. */
-  #answeringHello(): Hello {
-    const hello = this.#hello();
-    if (!this.#isSimulatedOlder || this.#directory.identity.isFormed) return hello;
-    return { ...hello, versions: { min: VERSIONS.min, max: VERSIONS.min } };
-  }
-
-  get #isSimulatedOlder(): boolean {
-    return (this.#ports.parameters?.announcedVersion ?? VERSIONS.max) < VERSIONS.max;
+  get #versionMax(): number {
+    return this.#ports.parameters?.announcedVersion ?? VERSIONS.max;
   }
 
   handle(request: PeerRequest, sender: Sender, budgetMs: number, waiter: Waiter<PeerReply>): void {
@@ -147,12 +140,8 @@ export class ClusterBootstrap implements PeerHandler {
     if (this.#directory.identity.isFormed) return undefined;
     const formed = await this.#formation.find(this.#ports.onSeedsMissing);
     this.#directory.form({ ...formed, q: formed.layouts.newest.q });
-    if (formed.isNewest) this.#beginAtNewestVersion();
+    this.#directory.refusePeersBefore(formed.version);
     return formed;
-  }
-
-  #beginAtNewestVersion(): void {
-    if (!this.#isSimulatedOlder) this.#directory.refusePeersBefore(VERSIONS.max);
   }
 
   /**
@@ -199,7 +188,7 @@ export class ClusterBootstrap implements PeerHandler {
           "--seeds with the peer address of another node",
       );
     if (seeds.length === 0) {
-      this.#beginAtNewestVersion();
+      this.#directory.refusePeersBefore(this.#versionMax);
       return LayoutState.first(assignLayout({ version: 1, q: identity.q, n, members: [self] }));
     }
     const { clusterId, layouts } = await this.#formation.find();
@@ -251,7 +240,6 @@ export class ClusterBootstrap implements PeerHandler {
         layoutVersion: newest.version,
         hasOthers: members.size > 1,
       });
-      directory.refusePeersBefore(VERSIONS.min);
     };
     noteCluster();
     local.events.viewChanged.on(noteCluster);
@@ -264,7 +252,7 @@ export class ClusterBootstrap implements PeerHandler {
    */
   #dropOlderLinks({ state }: ClusterView): void {
     const isOlder = (node: NodeId, version: number): boolean =>
-      version < VERSIONS.max && !state.removed.has(node);
+      version < this.#directory.identity.peerVersionMin && !state.removed.has(node);
     this.#server.dropLinks(isOlder);
     this.#peers.dropLinks(isOlder);
   }

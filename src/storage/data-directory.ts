@@ -13,10 +13,9 @@
  * - `generation` grows at every start, and is durable before any message or write. `incarnation` grows after an unclean
  *   stop, so a node that may have lost writes never assigns a dot under its old actor again. A new incarnation is at
  *   least the time in seconds, so it is above any that a later state of a restored directory has used.
- * - A copy that is opened as part of a fork (`fork.ts`) belongs to the fork from then on. Its IDENTITY has format 2,
- *   so that a version without forks refuses the directory and cannot drop the fork's fields.
- * - A directory whose records may have write ids has format 3, with or without a fork, so that 0.12.0 refuses it.
- *   Each later cluster version has the next format, which the releases before it refuse.
+ * - A copy that is opened as part of a fork (`fork.ts`) belongs to the fork from then on.
+ * - Each cluster version has a format, which the releases before it refuse. `open` records at least the lowest
+ *   supported one, because the store and the node write its forms without asking.
  * - Data files without IDENTITY, an unknown newer format, or a damaged IDENTITY are refused and nothing is changed.
  */
 import { assert } from "../base/assert.ts";
@@ -35,13 +34,11 @@ import type { LogOwner } from "./log/log-format.ts";
 import { readWholeFile } from "./log/log-scan.ts";
 import { useSpareRoom } from "./spare-room.ts";
 
-/** Frozen; readers accept this and the one before. */
-export const DIRECTORY_FORMAT = 1;
-/** The format of a directory that belongs to a fork. */
+/** The format that marked the directory of a fork, before there were cluster versions. */
 const FORK_FORMAT = 2;
-/** The format of a directory by its `peerVersionMin`. A release that lacks the protocol version refuses it. */
-const FORMAT_BY_VERSION: Readonly<Record<number, number>> = { 17: 3, 18: 4 };
-const NEWEST_FORMAT = Math.max(...Object.values(FORMAT_BY_VERSION));
+/** The format of a directory by its `peerVersionMin`, for each supported version. */
+export const FORMAT_BY_VERSION: Readonly<Record<number, number>> = { 18: 4 };
+const VERSION_MIN = Math.min(...Object.keys(FORMAT_BY_VERSION).map(Number));
 
 /** 2024-01-01. */
 const INCARNATION_EPOCH_MS = 1_704_067_200_000;
@@ -78,8 +75,8 @@ export interface Identity extends ClusterIds {
   /** There were other nodes in that layout. */
   readonly hasOthers: boolean;
   /**
-   * The oldest peer protocol that this node accepts; 0 if it has not looked for older nodes yet. Releases that do not
-   * know the field drop it.
+   * The cluster version, which is the oldest peer protocol that this node accepts. It is 0 in the file of a release
+   * that does not know the field.
    */
   readonly peerVersionMin: number;
 }
@@ -112,6 +109,7 @@ export class DataDirectory {
     this.previousGeneration = before.generation;
     this.identity = {
       ...before,
+      ...atVersion(Math.max(before.peerVersionMin, VERSION_MIN)),
       generation: Math.max(before.generation + 1, Math.floor(clock.wallMs() / 1000)),
       incarnation: this.wasClean ? before.incarnation : this.incarnationAfter(before),
       isClean: false,
@@ -160,8 +158,7 @@ export class DataDirectory {
   /** Permanently assigns this node to a cluster. */
   form(cluster: Pick<Identity, "clusterId" | "clusterSecret" | "q" | "fork">): void {
     const { clusterId, clusterSecret, q, fork } = cluster;
-    const forked = fork && { fork, format: Math.max(this.identity.format, FORK_FORMAT) };
-    this.write({ clusterId, clusterSecret, q, isFormed: true, ...forked });
+    this.write({ clusterId, clusterSecret, q, isFormed: true, ...(fork && { fork }) });
   }
 
   /** The owner that the headers of logs and manifests name. */
@@ -203,10 +200,8 @@ export class DataDirectory {
 
   /** Ends the way back to an older release. The caller sees in `identity` whether the write has succeeded. */
   refusePeersBefore(peerVersionMin: number): void {
-    const format = FORMAT_BY_VERSION[peerVersionMin];
-    assert(format !== undefined, "each cluster version has a format");
-    if (!this.isReleased && format > this.identity.format)
-      this.writeIfPossible({ peerVersionMin, format });
+    if (!this.isReleased && peerVersionMin > this.identity.peerVersionMin)
+      this.writeIfPossible(atVersion(peerVersionMin));
   }
 
   /**
@@ -274,6 +269,12 @@ export class DataDirectory {
   }
 }
 
+function atVersion(peerVersionMin: number): Pick<Identity, "peerVersionMin" | "format"> {
+  const format = FORMAT_BY_VERSION[peerVersionMin];
+  assert(format !== undefined, "each cluster version has a format");
+  return { peerVersionMin, format };
+}
+
 export function logOwnerOf(identity: Identity): LogOwner {
   return { clusterId: originIdOf(identity), nodeId: identity.nodeId };
 }
@@ -307,7 +308,7 @@ function createIdentity(disk: Disk, random: Random, q: number, isFormed: boolean
     .find((name) => name === CURRENT_FILE || parseFileName(name) !== undefined);
   if (data !== undefined) throw refused(`it has data ("${data}") and no ${IDENTITY_FILE}`);
   return {
-    format: DIRECTORY_FORMAT,
+    ...atVersion(VERSION_MIN),
     clusterId: random.bytes(16),
     clusterSecret: random.bytes(16),
     nodeId: random.bytes(8),
@@ -319,7 +320,6 @@ function createIdentity(disk: Disk, random: Random, q: number, isFormed: boolean
     home: "",
     layoutVersion: 0,
     hasOthers: false,
-    peerVersionMin: 0,
   };
 }
 
@@ -339,8 +339,7 @@ function inFork(disk: Disk, identity: Identity, name: string): Identity {
   if (name === "" || identity.fork?.name === name) return identity;
   const { home, isFormed, fork } = identity;
   const isCopy = isFormed && !["", HOME_OF_LOSSES, disk.fileIdentity(LOCK_FILE)].includes(home);
-  const format = Math.max(identity.format, FORK_FORMAT);
-  if (isCopy) return { ...identity, ...forkOf(identity, name), format };
+  if (isCopy) return { ...identity, ...forkOf(identity, name) };
   const state =
     home === ""
       ? "is empty"
@@ -367,9 +366,10 @@ export function readIdentity(disk: Disk): Identity | undefined {
   if (line === undefined) throw refused(`the checksum of ${IDENTITY_FILE} does not match`);
   const stored = fieldsOf(line);
   const format = Number(stored["format"]);
-  if (!(format >= 1 && format <= NEWEST_FORMAT))
+  const formatMax = Math.max(...Object.values(FORMAT_BY_VERSION));
+  if (!(format >= 1 && format <= formatMax))
     throw refused(
-      `its format ${format} is newer than this program's ${NEWEST_FORMAT}; nothing was changed`,
+      `its format ${format} is newer than this program's ${formatMax}; nothing was changed`,
     );
   return {
     format,

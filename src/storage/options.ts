@@ -62,8 +62,6 @@ export interface StoreOptions {
   readonly blockCacheBytes: number;
   /** Heap for the prefix filters of tables, which only scans load (`prefix-filters.ts`). No limit if omitted. */
   readonly prefixFilterBytes?: number;
-  /** Do new tables get a prefix filter, and so the format version 3? Default: no. */
-  readonly writesPrefixFilters?: () => boolean;
   /** `map`: tables are mmapped. `read`: pread only, for file systems whose maps cannot be trusted. */
   readonly readMode: "map" | "read";
   /**

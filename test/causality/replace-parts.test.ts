@@ -8,6 +8,7 @@ import { type Actor, joinActor } from "../../src/causality/actor.ts";
 import { readChange } from "../../src/causality/change.ts";
 import { PARTS_MAX, changeParts } from "../../src/causality/change-parts.ts";
 import { shownValues } from "../../src/causality/fold.ts";
+import { winnerOf } from "../../src/causality/initial-parts.ts";
 import { maxHlc } from "../../src/causality/lww.ts";
 import { plainValue, tombstone } from "../../src/causality/payload.ts";
 import { partBytes } from "../../src/causality/pieces.ts";
@@ -22,7 +23,6 @@ import { encodeState } from "../../src/cluster/local/replica/join-states.ts";
 const ACTORS = ["a1", "b2", "c3", "d4"].map((end) => joinActor(end.padStart(16, "0"), 1));
 const [A, B, C, D] = ACTORS as [Actor, Actor, Actor, Actor];
 const { MAX_SAFE_INTEGER } = Number;
-const OLD = { form: "fieldwise" } as const;
 const refusal = (code: string) => expect.objectContaining({ code });
 
 /** Applies the change to the stored bytes, as a replica does. */
@@ -38,7 +38,6 @@ function patch(before: Record, json: object, given: Partial<ReplaceSetting> = {}
     newKeyExpiresAtMs: 0,
     extendedToMs: 0,
     settledHlc: 0,
-    form: "whole",
     bytesMax: Infinity,
     neverExpires: false,
     ...given,
@@ -50,6 +49,19 @@ function patch(before: Record, json: object, given: Partial<ReplaceSetting> = {}
       ? replaceParts(stored, step.json, setting)
       : changeParts(stored, change, setting);
   return decodeRecord(encodeState(after));
+}
+
+/** The fieldwise form of 0.13.0 has another mark, and no lists that are not sets. */
+function patchFieldwise(before: Record, json: object, given: Partial<ReplaceSetting> = {}): Record {
+  const after = patch(before, json, given);
+  const winner = winnerOf(after);
+  const isListed = JSON.stringify(recordToJson(after)).includes('"list"');
+  if (!("replace" in json) || winnerOf(before) !== undefined || isListed) return after;
+  const renamed = { ...winner!, actor: winner!.actor.replace("fffffffe", "ffffffff") as Actor };
+  return merge(
+    after.filter((entry) => entry !== winner),
+    [renamed],
+  );
 }
 
 /** `undefined` for a key without a value. */
@@ -85,15 +97,15 @@ describe("a replacement", () => {
       fc.record({ set: fc.dictionary(name, scalar) }),
       fc.record({ delete: fc.array(name) }),
     ),
-    form: fc.constantFrom("whole", "fieldwise"),
+    write: fc.constantFrom(patch, patchFieldwise),
     isConcurrent: fc.boolean(),
   });
   const plain = fc.constantFrom(undefined, tombstone(1), plainValue(1, new Uint8Array(1)));
   const anyHeld = fc.tuple(fc.array(anyWrite, { maxLength: 3 }), plain).map(([writes, payload]) => {
     let held: Record = [];
-    writes.forEach(({ json, form, isConcurrent }, i) => {
-      const setting = { actor: ACTORS[i]!, form };
-      const after = attempt(HutchError, () => patch(isConcurrent ? [] : held, json, setting));
+    writes.forEach(({ json, write, isConcurrent }, i) => {
+      const setting = { actor: ACTORS[i]! };
+      const after = attempt(HutchError, () => write(isConcurrent ? [] : held, json, setting));
       held = merge(held, after ?? []);
     });
     return merge(held, recordOf(payload && { actor: D, counter: 1, payload }));
@@ -164,13 +176,12 @@ describe("a replacement", () => {
 });
 
 describe("the form of 0.13.0", () => {
-  test("is written as that release does, and merges field by field", () => {
-    const first = patch([], { replace: { n: 2, s: [1, 2], a: [2, 1], e: [] } }, OLD);
-    const second = patch(first, { replace: { n: 2, s: [1, 2, 10, 2], a: [2, 1], e: [] } }, OLD);
-    const other = patch([], { replace: { n: 3, s: [5] } }, { ...OLD, actor: B, counter: 100 });
+  test("merges field by field", () => {
+    const first = patchFieldwise([], { replace: { n: 2, s: [1, 2], a: [{}] } });
+    const second = patchFieldwise(first, { replace: { n: 2, s: [1, 10, 2], a: [{}] } });
+    const other = patchFieldwise([], { replace: { n: 3, s: [5] } }, { actor: B, counter: 100 });
     const both = merge(second, other);
-    expect(read(both)).toEqual({ n: 3, s: [1, 10, 2, 5], a: [2, 1], e: [] });
-    expect(read(patch([], { replace: [2, 1, 2] }, OLD))).toEqual([1, 2]);
+    expect(read(both)).toEqual({ n: 3, s: [1, 10, 2, 5], a: [{}] });
     for (const record of [both, restored([], both)]) {
       expect(recordToJson(record)["v"]).toBe(1);
       expect(JSON.stringify(recordToJson(record))).not.toMatch(/"list"|"fffffffe/);

@@ -19,7 +19,6 @@ const ask: fc.Arbitrary<message.LinkAsk> = fc.oneof(
     kind: fc.constant("store" as const),
     states: fc.array(fc.record({ key, record: bytes }), { maxLength: 3 }),
   }),
-  fc.record({ kind: fc.constantFrom("touches" as const, "ids" as const) }),
   fc.record({ kind: fc.constant("version" as const), covered: fc.array(id, { maxLength: 3 }) }),
   fc.record({ kind: fc.constant("read" as const), key }),
   fc.record({ kind: fc.constant("forget" as const), keys: fc.array(offered, { maxLength: 3 }) }),
@@ -56,7 +55,6 @@ export const LINK_DECODERS: readonly Decoder[] = [
     message.LINK_QUESTION,
     fc.record({ cluster: id, readAtMs: whole, ask }),
   ),
-  row("support of touches", "link-messages.ts IS_ABLE", message.IS_ABLE, fc.boolean()),
   row(
     "version of a linked cluster",
     "link-messages.ts LINKED_VERSION",

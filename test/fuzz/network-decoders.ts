@@ -1,12 +1,7 @@
 /** The messages beside a sick node, around a broken link, and for retries after a move. */
 import fc from "fast-check";
 import { NOTICE } from "../../src/cluster/keys/request/early-responses.ts";
-import {
-  LEASE_ANSWER,
-  LEASE_QUESTION,
-  PADDED_LEASE_ANSWER,
-  decodeLease,
-} from "../../src/cluster/membership/aside-messages.ts";
+import { LEASE_ANSWER, LEASE_QUESTION } from "../../src/cluster/membership/aside-messages.ts";
 import {
   CALL_CONTENT,
   CALL_DATAGRAM,
@@ -83,22 +78,6 @@ export const NETWORK_DECODERS = [
     }),
   ),
   row("granted lease", "membership/aside-messages.ts LEASE_ANSWER", LEASE_ANSWER, fc.record(lease)),
-  row(
-    "granted lease with padding",
-    "membership/aside-messages.ts PADDED_LEASE_ANSWER",
-    PADDED_LEASE_ANSWER,
-    fc.record({ ...lease, padding: fc.nat(0xffff) }),
-  ),
-  decoder({
-    name: "granted lease of either format",
-    covers: ["cluster/membership/aside-messages.ts decodeLease"],
-    valid: fc.oneof(
-      fc.record(lease).map(LEASE_ANSWER.encode),
-      fc.record({ ...lease, padding: fc.nat(1) }).map(PADDED_LEASE_ANSWER.encode),
-    ),
-    decode: decodeLease,
-    refusals: ["decode"],
-  }),
   row(
     "datagram of a call",
     "membership/datagram-calls.ts CALL_DATAGRAM",

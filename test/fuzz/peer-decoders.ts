@@ -15,7 +15,6 @@ import {
   encodeRequest,
   REQUEST_CODES,
 } from "../../src/cluster/peers/peer-codec-requests.ts";
-import { RELAYED_REQUEST } from "../../src/cluster/peers/relay-messages.ts";
 import { errorOfReply, failedReplyOf } from "../../src/cluster/peers/peer-failure.ts";
 import type { PeerReply, PeerRequest } from "../../src/cluster/peers/peer-messages.ts";
 import * as protocol from "../../src/cluster/peers/peer-protocol.ts";
@@ -210,21 +209,6 @@ const messages: readonly Decoder[] = [
     valid: arbitraryRequest.map(requestOf),
     decode: (input) => readAll(input, (reader) => decodeRequest(reader.u8(), reader)) ?? REFUSED,
     encode: requestOf,
-    refusals: ["decode"],
-  }),
-  decoder({
-    name: "relayed write of version 16",
-    covers: ["cluster/peers/relayed-writes-of-16.ts"],
-    valid: fc
-      .constantFrom(
-        "GwFiAWsCAgMCAgAAAPQDAXYAAAAAAAA=",
-        "BACqqqqqqqqqqgIACQFiAWsCAgMCAgAAAPQDAXYAAAAAAAA=",
-        "BAFiAWsyAgMCAgAAAPQDAXYcYXBwbGljYXRpb24veC5odXRjaC1pZi1zbWFsbAAAAAAA",
-        "BAFiAWsAAP8BAf8BAAAA9AMBdgAAAAAAAA==",
-        "DBoBBwABYgFrAAQDAgICAgD0AwF2AAAAAAAATQ==",
-      )
-      .map((bytes) => Uint8Array.fromBase64(bytes)),
-    decode: (input) => RELAYED_REQUEST.decode(input),
     refusals: ["decode"],
   }),
   decoder({

@@ -18,7 +18,6 @@ export const SIZE_DECODERS: readonly Decoder[] = [
     valid: fc
       .record({
         names: fc.array(bucket, { maxLength: 3 }),
-        padding: fc.uint8Array({ maxLength: 1 }),
       })
       .map(SIZES_QUESTION.encode),
     decode: SIZES_QUESTION.decode,

@@ -131,7 +131,7 @@ export const STRONG_DECODERS: readonly Decoder[] = [
       if (step?.word !== "replace") return undefined;
       const times = { hlc: 1, nowMs: 1, settledHlc: 0, newKeyExpiresAtMs: 0, extendedToMs: 0 };
       const writer = { actor: parseActor("ab".repeat(12)), counter: 1, context: undefined };
-      const rules = { form: "whole", bytesMax: Infinity, neverExpires: false } as const;
+      const rules = { bytesMax: Infinity, neverExpires: false } as const;
       return shownValues(replaceParts([], step.json, { ...times, ...writer, ...rules }));
     },
     refusals: ["bad-json", "bad-request", "unknown-field"],

@@ -33,7 +33,8 @@ import {
   TRAILER_BYTES,
 } from "../../src/storage/table/section.ts";
 import { TableFile, unpackBlock } from "../../src/storage/table/table-file.ts";
-import { decodeProperties, encodeProperties } from "../../src/storage/table/table-properties.ts";
+import { decodeProperties } from "../../src/storage/table/table-properties.ts";
+import { encodeAnyProperties } from "../storage/table/earlier-versions.ts";
 import {
   backwards,
   find,
@@ -53,11 +54,15 @@ const FILE_BYTES = 4096;
 
 const tableFile = fc
   .tuple(fc.nat(), fc.integer({ min: 1, max: 2 ** 40 }), fc.boolean(), fc.boolean())
-  .map(([seed, id, isCompressible, hasPrefixFilter]) => {
+  .map(([seed, id, isCompressible, isEarlier]) => {
     const disk = new SimDisk({ seed: 1 });
     const entries = randomEntries(new Prng(seed), { count: 1 + (seed % 40), isCompressible });
     const compression = isCompressible ? zstdCompression : undefined;
-    writeTable(disk, id, entries, { blockBytes: 256, compression, hasPrefixFilter });
+    writeTable(disk, id, entries, {
+      blockBytes: 256,
+      compression,
+      ...(isEarlier && { version: 2 }),
+    });
     return readAll(disk, fileName("table", id));
   });
 
@@ -339,9 +344,11 @@ export const TABLE_DECODERS: readonly Decoder[] = [
   decoder({
     name: "table properties",
     covers: ["storage/table/table-properties.ts decodeProperties"],
-    valid: properties.map(encodeProperties),
+    valid: fc
+      .tuple(properties, fc.option(whole, { nil: undefined }))
+      .map(([fields, prefixFilterBytes]) => encodeAnyProperties({ ...fields, prefixFilterBytes })),
     decode: decodeProperties,
-    encode: encodeProperties,
+    encode: encodeAnyProperties,
     refusals: ["decode"],
   }),
   decoder({

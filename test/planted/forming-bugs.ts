@@ -84,14 +84,20 @@ export const FORMING: readonly PlantedBug[] = [
   ),
   bugOfTest(
     "older-founder-ignored",
-    "A new cluster begins at the newest version although a founding member is older.",
+    "A new cluster begins at its founder's version although a founding member is older.",
     [VERSION_TESTS, "an older founding member is waited for"],
-    ["cluster/membership/formation", ".every(({ max }) =>", ".some(({ max }) =>"],
+    ["cluster/membership/formation", "Math.min(...responding", "Math.max(...responding"],
+  ),
+  bugOfTest(
+    "unnamed-version-supported",
+    "A linked cluster that names no version is taken for the oldest supported one.",
+    [VERSION_TESTS, "refuses a cluster that names no version"],
+    ["cluster/links/far-cluster", "encode(UNNAMED_VERSION)", "encode(VERSIONS.min)"],
   ),
   bugOfTest(
     "third-cluster-ignored",
     "A linked cluster reports its own version, although an older one lies beyond it.",
     [VERSION_TESTS, "has the lowest version of its clusters"],
-    ["cluster/links/link-versions", "beyond.map((far) => versionOf(far, further))", "[]"],
+    ["cluster/links/link-versions", "beyond.map((far) => versionOf(far, current, further))", "[]"],
   ),
 ];

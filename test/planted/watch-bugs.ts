@@ -82,12 +82,6 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
     [WATCHING_TEST, "a marker of another cluster is too old, and a bare time is not"],
     ["cluster/whole-buckets/watching/watching", 'marker.cluster !== ""', "false"],
   ),
-  bugOfTest(
-    "marker-tagged-early",
-    "A node gives out markers that the previous release refuses, during a rolling upgrade.",
-    [WATCHING_TEST, "markers name their cluster only once the cluster version has risen"],
-    ["cluster/whole-buckets/watching/watched-nodes", "this.node.clusterVersion.isNewest", "true"],
-  ),
   {
     name: "closed-gaps-outlast-layouts",
     what: "A late watch relies on replicas that a later layout change takes away.",

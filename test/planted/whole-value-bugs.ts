@@ -39,18 +39,6 @@ export const WHOLE_VALUE_BUGS: readonly PlantedBug[] = [
     ["causality/replace-parts", "isSet(texts) ? texts : [LIST_MARK, ...texts]", "texts"],
   ),
   bugOfTest(
-    "replace-before-upgrade",
-    "A replacement gets a form that a member of the previous release cannot read.",
-    [TESTS, "until an upgrade has finished"],
-    ["cluster/local/replica/change-decision", "setting.hasOlderReaders === true", "false"],
-  ),
-  bugOfTest(
-    "replacement-reaches-older-cluster",
-    "A link sends a replacement to a cluster that would merge it field by field.",
-    [TESTS, "withholds the newer form"],
-    ["cluster/links/far-cluster", "if (!this.isOlder) return true;", "return true;"],
-  ),
-  bugOfTest(
     "replace-leaves-no-memo",
     "A concurrent increment brings back the amount that a replacement has removed.",
     [TESTS, "a concurrent increment is added to the new amount"],

@@ -9,5 +9,5 @@ export const RELEASES: readonly string[] = readdirSync(import.meta.dir, { withFi
   .filter((entry) => entry.isDirectory())
   .map(({ name }) => releaseOf(name));
 
-/** 0.13.0, from which a rolling upgrade starts. */
-export const PREVIOUS_RELEASE = "5e5bf1c";
+/** 0.14.0, from which a rolling upgrade starts. */
+export const PREVIOUS_RELEASE = "04587a6";

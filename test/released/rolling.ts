@@ -211,44 +211,29 @@ async function checkCommands(programs: readonly string[], urls: readonly string[
     }
 }
 
-const findingsAt = (url: string) => ask(`${url}/v1/cluster/findings`);
-const isLinkOlder = async (url: string): Promise<boolean> =>
-  (await findingsAt(url)).notes.some(({ code }) => code === "link-older");
-
-/** Only n1 is upgraded. */
-async function expectHeldBack(url: string): Promise<void> {
-  for (const command of ["status", "doctor"]) {
-    const text = (await run(ROOT, url, command, [0, 1])).replace(/\s+/g, " ");
-    expect(text).toContain("cluster version 0.13.0");
-    expect(text).toMatch(/stays at 0\.13\.0 until n[23] and n[23] are seen running 0\.14\.0/);
+/** The two releases have one cluster version, so no feature waits for the upgrade. */
+async function expectNothingHeldBack(urls: readonly string[]): Promise<void> {
+  for (const url of urls) {
+    const { clusterVersion, findings, notes } = await ask(`${url}/v1/cluster/findings`);
+    expect(clusterVersion).toBe("0.14.0");
+    expect(JSON.stringify([findings, notes])).not.toMatch(/upgrade-unfinished|link-older/);
+    const list = [52, 13, 52];
+    expect(await ask(`${url}/v1/kv/linked/list`, "PATCH", { replace: list })).toEqual(list);
   }
 }
 
-/** The linked cluster still runs the release. */
-async function expectRisen(cluster: ClusterProcess, farUrl: string): Promise<void> {
-  for (const index of NODES) {
-    const version = async () => (await findingsAt(cluster.url(index))).clusterVersion;
-    await until("the cluster version has risen", version, (found) => found === "0.14.0");
-  }
-  await until("the link is known to be older", () => isLinkOlder(cluster.url(0)), Boolean);
-  const linked = await hutch(["link", "b", "--with", farUrl, "--yes", "--url", cluster.url(0)]);
-  expect(linked.stderr.replace(/\s+/g, " ")).toContain("has an older cluster version");
-  // The addresses of the existing link may still change.
+/** The linked cluster still runs the release. The addresses of its link change, and another bucket is linked. */
+async function changeLinks(url: string, farUrl: string): Promise<void> {
+  await run(ROOT, url, `link b --with ${farUrl} --yes`);
   const links = [`${farUrl},${farUrl.replace("127.0.0.1", "localhost")}`];
-  await ask(`${cluster.url(0)}/v1/buckets/linked`, "PATCH", { links });
-  await checkLink([cluster.url(0), farUrl], "moved");
+  await ask(`${url}/v1/buckets/linked`, "PATCH", { links });
+  await checkLink([url, farUrl], "moved");
 }
 
 async function upgradeFar(cluster: ClusterProcess, far: ClusterProcess, replace: () => void) {
   await far.kill(0, "SIGTERM");
   replace();
   await far.restart(0);
-  expect((await findingsAt(far.url(0))).clusterVersion).toBe("0.14.0");
-  await until(
-    "the link is newest",
-    () => isLinkOlder(cluster.url(0)),
-    (isOlder) => !isOlder,
-  );
   await checkLink([cluster.url(0), far.url(0)], "both");
 }
 
@@ -300,16 +285,16 @@ export function testRollingUpgrade(release: string, { hasTls = false } = {}): vo
 
           await runAs(0, ROOT);
           await checkCommands([ROOT, released], [cluster.url(0), cluster.url(1)]);
-          await expectHeldBack(cluster.url(0));
+          await expectNothingHeldBack([cluster.url(0), cluster.url(1), far.url(0)]);
           await compact(cluster, 0);
           await runAs(0, released);
 
           for (const index of NODES) await runAs(index, ROOT);
           await compact(cluster, 2);
           await keys.expectAll(2);
-          await expectRisen(cluster, far.url(0));
+          await changeLinks(cluster.url(0), far.url(0));
           await upgradeFar(cluster, far, () => (farProgram = ROOT));
-          await expect(runAs(2, released)).rejects.toThrow("its format 4 is newer");
+          await runAs(2, released);
         } catch (error) {
           await printWarnings(processes);
           throw error;

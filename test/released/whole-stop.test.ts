@@ -8,10 +8,11 @@ import { untilAllUp, untilSeen } from "../harness/cluster-eyes.ts";
 import { freePort } from "../harness/free-port.ts";
 import { ROOT } from "../harness/pages.ts";
 import { checkOut, lackingHistory } from "./program.ts";
+import { PREVIOUS_RELEASE } from "./releases.ts";
 import { testUnless } from "../harness/skips.ts";
 
-const RELEASES = ["27fe801", "a0f852b"];
-const BOTH_WAYS = /0\.13\.0 first, or stop the whole cluster/;
+const RELEASES = ["27fe801", "a0f852b", "5e5bf1c"];
+const BOTH_WAYS = /0\.14\.0 first, or stop the whole cluster/;
 const GC_DELAY_MS = 5000;
 const TIMES = { "request-timeout-max": "2s", "hint-ttl": "2s", "drift-max": "500ms" };
 const ARGS = [
@@ -150,3 +151,43 @@ for (const release of RELEASES) {
     }),
   );
 }
+
+const UNRISEN = { older: "5e5bf1c", newer: PREVIOUS_RELEASE };
+
+testUnless(lackingHistory(UNRISEN.older))(
+  "a cluster in the middle of an upgrade starts, cannot go back, and links to no older one",
+  () =>
+    withClusterOf(UNRISEN.older, ["--partitions", "16"], async (cluster, programs) => {
+      const older = programs[0];
+      const replace = (index: number, key: string) =>
+        fetch(cluster.key(index, "b", key), { method: "PATCH", body: '{"replace":[52,13,52]}' });
+      await cluster.kill(0, "SIGTERM");
+      programs[0] = await checkOut(UNRISEN.newer, join(cluster.directory, "newer"));
+      await cluster.restart(0);
+      await untilAllUp(cluster);
+      expect(await (await replace(0, "before")).text()).toBe("[13,52]");
+      await cluster.kill(DOWN, "SIGTERM");
+      await upgradeSurvivors(cluster, programs);
+      await untilSeen(cluster, [0], 1, ["up"]);
+      expect(await (await fetch(cluster.key(1, "b", "before"))).text()).toBe("[13,52]");
+      expect(await (await replace(1, "after")).text()).toBe("[52,13,52]");
+
+      const link = async (far: ClusterProcess): Promise<void> => {
+        const linked = await hutch([
+          "link",
+          "b",
+          "--with",
+          far.url(0),
+          "--yes",
+          "--url",
+          cluster.url(0),
+        ]);
+        expect(linked.stderr.replace(/\s+/g, " ")).toContain("has an older cluster version");
+      };
+      await withCluster(1, link, { args: ["--cluster", "far"], checkoutOf: () => older });
+
+      await cluster.kill(1, "SIGKILL");
+      programs[1] = older;
+      await expect(cluster.restart(1)).rejects.toThrow("its format 4 is newer");
+    }),
+);

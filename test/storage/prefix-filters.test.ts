@@ -13,6 +13,7 @@ import { StillClock } from "../harness/fakes/still-clock.ts";
 import { SMALL_OPTIONS, openStore } from "../harness/parts/open-store.ts";
 import { damageOf } from "../support/disk-damage.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
+import { storeAsVersion } from "./table/earlier-versions.ts";
 
 const Q = 256;
 const LARGE = { memtableBytes: 1 << 22, walSegmentBytes: 1 << 22, tableBytes: 1 << 14 };
@@ -24,16 +25,21 @@ class Keys {
     sleep: (ms) => (ms === 0 ? Promise.resolve() : new Promise(() => {})),
   });
   model = new Set<string>();
-  hasFilters = true;
 
   async open(options = {}) {
     const prng = new Prng("prefixes");
     const random = { u32: () => prng.u32(), bytes: (length) => prng.bytes(length) };
-    const writesPrefixFilters = () => this.hasFilters;
     const world = { disk: this.disk, clock: this.clock, random };
-    this.opened = await openStore(world, { ...SMALL_OPTIONS, writesPrefixFilters, ...options });
+    this.opened = await openStore(world, { ...SMALL_OPTIONS, ...options });
     this.store = this.opened.store;
     return this;
+  }
+
+  /** Reopens the store, with all its tables in version 2. */
+  async dropFilters(options = {}) {
+    await this.opened.close();
+    storeAsVersion(2, this.disk, this.opened.directory.identity);
+    await this.open(options);
   }
 
   async write(names: readonly string[], isDelete = false, bucket = "b") {
@@ -87,7 +93,7 @@ test.each(freshSeeds(2))(
     const word = (length) => Array.from({ length }, () => prng.pick(pieces)).join("");
     const versions = new Set();
     for (let round = 0; round < 60; round++) {
-      keys.hasFilters = round % 20 >= 5;
+      if (round % 20 === 5) await keys.dropFilters();
       // Long keys of few partitions make a table drop its deepest prefixes.
       const names = Array.from({ length: 30 }, () =>
         word(1 + prng.below(round % 2 === 0 ? 4 : 20)),
@@ -120,10 +126,9 @@ test("a narrow prefix is sought only where it is, and one without a separator ev
 
 test("a table without a filter is searched in full, until a full compaction rewrites it", async () => {
   const keys = await new Keys().open(LARGE);
-  keys.hasFilters = false;
   await keys.write(Array.from({ length: 3000 }, (_, at) => `u${at}/x`));
   await keys.store.compact();
-  keys.hasFilters = true;
+  await keys.dropFilters(LARGE);
   expect(await keys.seeksFor("u77/")).toBe(Q);
   await keys.store.compact();
   expect(await keys.seeksFor("u77/")).toBeLessThan(5);

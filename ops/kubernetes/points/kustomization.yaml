@@ -8,4 +8,4 @@ images:
   # As in the folder above.
   - name: hutch
     newName: hutch
-    newTag: 0.14.0
+    newTag: 0.15.0

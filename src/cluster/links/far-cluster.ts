@@ -11,10 +11,9 @@
  */
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { attempt, messageOf } from "../../base/errors.ts";
-import { EMPTY_BYTES, equalBytes, hex, utf8Text } from "../../base/bytes.ts";
-import { decodeAbridged } from "../../causality/abridged-record.ts";
-import { winnerOf } from "../../causality/initial-parts.ts";
+import { equalBytes, hex, utf8Text } from "../../base/bytes.ts";
 import type { Outbound } from "../../ports/outbound.ts";
+import { releaseOf } from "../local/node/cluster-version.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import { Routine } from "../peers/pacing/routine.ts";
 import { VERSIONS } from "../peers/peer-protocol.ts";
@@ -28,16 +27,16 @@ import {
   type LinkOutcome,
   type LinkWord,
   type LinkedState,
-  IS_ABLE,
   type Offered,
   UNKNOWN_VERSION,
+  UNNAMED_VERSION,
   linkOutcomes,
   linkWords,
   names,
 } from "./link-messages.ts";
 
 type NodeParts = NodeWith<
-  "identity" | "config" | "clock" | "logger" | "warnings" | "buckets" | "clusterVersion" | "nowMs"
+  "identity" | "config" | "clock" | "logger" | "buckets" | "clusterVersion" | "nowMs"
 >;
 
 const GREET_EVERY_MS = 2000;
@@ -132,23 +131,18 @@ export class FarCluster {
     const { identity, clusterVersion } = this.#node;
     if (this.version >= clusterVersion.current) return;
     const version = await this.askVersion([identity.clusterId], GREET_TIMEOUT_MS);
-    const isLasting = version < VERSIONS.max || names(greeting, identity.clusterId);
+    const isLasting = version < clusterVersion.current || names(greeting, identity.clusterId);
     this.version = isLasting ? version : UNKNOWN_VERSION;
   }
 
   /** Rejects with `FarFailure` or `DecodeError`. */
   async askVersion(covered: readonly Uint8Array[], timeoutMs: number): Promise<number> {
-    const answer = await this.#ask({ kind: "version", covered }, timeoutMs);
-    if (answer.length > 0) return LINKED_VERSION.decode(answer);
-    if (this.version === VERSIONS.min) return VERSIONS.min;
-    // The question also ends the way back of a single node of 0.13.0.
-    const readsIds = await this.#ask({ kind: "ids" }, timeoutMs);
-    return readsIds.length > 0 && IS_ABLE.decode(readsIds) ? VERSIONS.min : VERSIONS.min - 1;
+    return LINKED_VERSION.decode(await this.#ask({ kind: "version", covered }, timeoutMs));
   }
 
-  /** True if it has said that it, or a cluster beyond it, lacks the newest version. */
+  /** True if it has said that it, or a cluster beyond it, has a lower version than this cluster. */
   get isOlder(): boolean {
-    return this.version !== UNKNOWN_VERSION && this.version < VERSIONS.max;
+    return this.version !== UNKNOWN_VERSION && this.version < this.#node.clusterVersion.current;
   }
 
   #met(greeting: Greeting): void {
@@ -165,7 +159,7 @@ export class FarCluster {
   /** The reason why the two buckets cannot be linked; "" if they can. */
   #objection({ cluster, conflicts, nowMs }: Greeting): string {
     if (this.isOlder && this.version < VERSIONS.min)
-      return "a member of it runs a release before 0.13.0, or has been down since; upgrade or remove that member";
+      return `it, or a cluster beyond it, has a cluster version before ${releaseOf(VERSIONS.min)}; finish that upgrade`;
     const { identity, config, buckets } = this.#node;
     if (equalBytes(cluster, identity.clusterId))
       return "it is this cluster, or a copy of it; link to a cluster that was created separately";
@@ -211,27 +205,8 @@ export class FarCluster {
     readAtMs: number,
     timeoutMs: number,
   ): Promise<readonly LinkOutcome[]> {
-    const isSent = states.map(({ record }) => this.mayGet(record));
-    const sent = states.filter((_, at) => isSent[at]);
-    const answer = await this.#ask({ kind: "store", states: sent }, timeoutMs, readAtMs);
-    const outcomes = linkOutcomes(sent.length).decode(answer).values();
-    return isSent.map((wasSent) => (wasSent ? outcomes.next().value! : "later"));
-  }
-
-  /**
-   * False for a record that an older cluster would merge wrongly, which waits for its upgrade. A bucket has such
-   * records if it was linked to that cluster while that did not respond.
-   */
-  mayGet(record: Uint8Array): boolean {
-    if (!this.isOlder) return true;
-    // The other cluster refuses a damaged record itself.
-    if (winnerOf(attempt(DecodeError, () => decodeAbridged(record)) ?? []) === undefined)
-      return true;
-    this.#node.warnings.warn("linked_state_awaits_upgrade", {
-      bucket: this.bucket,
-      cluster: this.name,
-    });
-    return false;
+    const answer = await this.#ask({ kind: "store", states }, timeoutMs, readAtMs);
+    return linkOutcomes(states.length).decode(answer);
   }
 
   async read(key: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> {
@@ -253,8 +228,7 @@ export class FarCluster {
       const post = this.#outbound.post(origin, path, question, timeoutMs);
       const { status, body } = await this.#whileUp(post);
       if (status === 200) return body;
-      // An older release does not know the question.
-      if (status === 400 && (ask.kind === "version" || ask.kind === "ids")) return EMPTY_BYTES;
+      if (status === 400 && ask.kind === "version") return LINKED_VERSION.encode(UNNAMED_VERSION);
       throw new FarFailure(`${origin} responds with ${status}${reasonFor(status, origin, body)}`);
     } catch (thrown) {
       // A concurrent request may have switched the address already.

@@ -6,7 +6,6 @@ import type { ClientRequests } from "../interface/clients/client-requests.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
 import type { TombstoneCollector } from "../repair/tombstones/tombstone-collector.ts";
-import type { FarCluster } from "./far-cluster.ts";
 import {
   GREETING,
   type Greeting,
@@ -16,7 +15,6 @@ import {
   type LinkOutcome,
   type LinkQuestion,
   type LinkedState,
-  IS_ABLE,
   linkOutcomes,
   linkWords,
 } from "./link-messages.ts";
@@ -59,10 +57,9 @@ export class LinkAnswers {
     const question = readSent(() => LINK_QUESTION.decode(body));
     const { ask } = question;
     if (ask.kind === "greet") return GREETING.encode(await this.#greeting(bucketName, ask.looks));
-    if (ask.kind === "touches" || ask.kind === "ids") return IS_ABLE.encode(true);
     if (ask.kind === "version")
       return LINKED_VERSION.encode(await this.#versions.lowest(bucketName, ask.covered));
-    const far = this.#expectLinked(bucketName, question);
+    this.#expectLinked(bucketName, question);
     const { linkTimeoutMs } = this.#node.config;
     const bucket = this.#node.buckets.served(bucketName);
     switch (ask.kind) {
@@ -78,11 +75,7 @@ export class LinkAnswers {
         return linkOutcomes(ask.states.length).encode(await this.#store(bucketName, ask.states));
       case "read": {
         const record = await this.#clients.keys.stateOf(bucketName, ask.key, linkTimeoutMs);
-        if (record === undefined || far.mayGet(record)) return LINKED_COPY.encode(record);
-        throw new HutchError(
-          "link-conflict",
-          "Cannot send the key: it needs a newer cluster version; finish the upgrade of all linked clusters",
-        );
+        return LINKED_COPY.encode(record);
       }
     }
   }
@@ -108,7 +101,7 @@ export class LinkAnswers {
    * Both sides have to name each other. A state that was read too long ago is rejected, because its key may since have
    * been deleted and garbage-collected.
    */
-  #expectLinked(bucketName: string, { cluster, readAtMs }: LinkQuestion): FarCluster {
+  #expectLinked(bucketName: string, { cluster, readAtMs }: LinkQuestion): void {
     const { linkTimeoutMs, driftMaxMs } = this.#node.config;
     const link = this.#table
       .of(bucketName)
@@ -119,7 +112,7 @@ export class LinkAnswers {
         `Cannot serve bucket "${bucketName}": it is not linked to the cluster that asks`,
         { retry: "safe" },
       );
-    if (this.#node.nowMs() - readAtMs <= linkTimeoutMs + driftMaxMs) return link.far;
+    if (this.#node.nowMs() - readAtMs <= linkTimeoutMs + driftMaxMs) return;
     throw new HutchError("link-conflict", "Cannot take the states: they were read too long ago", {
       retry: "safe",
     });

@@ -2,7 +2,7 @@
  * The progress of a link's checks, as sequence numbers of the local store.
  *
  *   link/<bucket> <addresses>     version u8 | cluster 16 | since u64 | first varint | all varint | whole varint
- *                                 | cluster version u8, only once this cluster has version 18
+ *                                 | cluster version u8, once it is known
  *
  * The entry is kept in the store to which it refers, so it is lost or restored with that store, and is never ahead of
  * it. It belongs to the properties that were set at `since`. When the properties are set again, the checks restart from

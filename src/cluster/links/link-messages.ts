@@ -6,9 +6,7 @@
  *   store    store these states                               one outcome for each
  *   read     read this key from a quorum
  *   forget   may these tombstones be garbage-collected?       one word for each: `same` for yes, `later` for no
- *   version  the lowest one of you and those beyond you?      0.13.0 responds with HTTP 400
- *   ids      do all your nodes read write ids?                true from 0.13.0 on
- *   touches  do all your nodes merge touches?                 only 0.13.0 asks this
+ *   version  the lowest one of you and those beyond you?      a cluster version
  *
  * Keys are sent without their partition, because the other cluster may have a different number of partitions.
  *
@@ -80,8 +78,7 @@ const ASK = variants(
     store: [3, struct({ states: list(STATE, STATES_MAX) })],
     read: [4, struct({ key })],
     forget: [5, struct({ keys: list(OFFERED, COLLECT_KEYS_MAX) })],
-    touches: [6, struct({})],
-    ids: [7, struct({})],
+    // 6 and 7 are retired.
     /** `covered`: the clusters that are asked by another way, or have asked. */
     version: [8, struct({ covered: list(clusterId, COVERED_MAX) })],
   },
@@ -136,8 +133,8 @@ export const linkOutcomes = (count: number): Message<readonly LinkOutcome[]> =>
   message(answers(choice(OUTCOMES, "outcome"), count), VERSION);
 
 export const UNKNOWN_VERSION = 0;
+/** The highest version of a cluster that does not know the question `version`, and responds with HTTP 400. */
+export const UNNAMED_VERSION = 17;
 export const LINKED_VERSION: Message<number> = message(u8, VERSION);
-
-export const IS_ABLE: Message<boolean> = message(flag, VERSION);
 
 export const LINKED_COPY: Message<Uint8Array | undefined> = message(optional(bytes), VERSION);

@@ -2,7 +2,7 @@
  * The version of a linked bucket: the lowest cluster version among all clusters that its records reach, also through
  * a third one.
  *
- * Invariant: a cluster reports the newest version only if each cluster beyond it has done so, or is covered by the
+ * Invariant: a cluster reports a version only if each cluster beyond it has reached it, or is covered by the
  * question. It then refuses to link the bucket to an older cluster, so the asker may remember the answer.
  */
 import { hex } from "../../base/bytes.ts";
@@ -30,43 +30,42 @@ export class LinkVersions implements LinkedVersions {
     node.clusterVersion.linked = this;
   }
 
-  areNewest({ name }: Bucket): boolean {
+  haveReached(version: number, { name }: Bucket): boolean {
     const links = this.#table.of(name);
-    return links.length > 0 && links.every(({ far }) => far.version >= VERSIONS.max);
-  }
-
-  /** False for a bucket that is linked to an older cluster, so the links of that one may change. */
-  mayHoldNewest(bucketName: string): boolean {
-    const { isNewest } = this.#node.clusterVersion;
-    return isNewest && !this.#table.of(bucketName).some(({ far }) => far.isOlder);
+    return links.length > 0 && links.every(({ far }) => far.version >= version);
   }
 
   /** Answers the question `version`. */
   async lowest(bucketName: string, covered: readonly Uint8Array[]): Promise<number> {
     const { identity, buckets, clusterVersion } = this.#node;
-    if (!clusterVersion.isNewest) return clusterVersion.current;
+    const { current } = clusterVersion;
+    // A link to a cluster below the supported versions is refused, so no record reaches it.
+    if (current === VERSIONS.min) return current;
     const linked = this.#table.of(bucketName).map(({ far }) => far);
     // The links of a restored cluster do not run.
     if (linked.length < buckets.get(bucketName).properties.links.length) return UNKNOWN_VERSION;
     const known = new Set(covered.map(hex));
     const beyond = linked.filter(({ id }) => id === undefined || !known.has(hex(id)));
     const further = [...covered, identity.clusterId, ...beyond.flatMap(({ id }) => id ?? [])];
-    const versions = await Promise.all(beyond.map((far) => versionOf(far, further)));
+    const versions = await Promise.all(beyond.map((far) => versionOf(far, current, further)));
+    const supported = versions.filter((version) => version >= VERSIONS.min);
+    const lowest = Math.min(current, ...supported);
     // An older cluster decides, also beside one that is not known.
-    if (versions.includes(VERSIONS.min)) return VERSIONS.min;
-    return Math.min(VERSIONS.max, ...versions);
+    return lowest < current || supported.length === versions.length ? lowest : UNKNOWN_VERSION;
   }
 }
 
-/** An older version in its last answer may be that of a cluster which has been upgraded since, and is now asking. */
-async function versionOf(far: FarCluster, covered: readonly Uint8Array[]): Promise<number> {
-  if (far.version >= VERSIONS.max) return VERSIONS.max;
-  const last = far.isOlder ? VERSIONS.min : UNKNOWN_VERSION;
-  if (!far.isUp || covered.length > COVERED_MAX) return last;
+/** A lower version in its last answer may be that of a cluster which has been upgraded since, and is now asking. */
+async function versionOf(
+  far: FarCluster,
+  own: number,
+  covered: readonly Uint8Array[],
+): Promise<number> {
+  if (far.version >= own || !far.isUp || covered.length > COVERED_MAX) return far.version;
   try {
     return await far.askVersion(covered, PASS_ON_TIMEOUT_MS);
   } catch (thrown) {
     if (!(thrown instanceof FarFailure || thrown instanceof DecodeError)) throw thrown;
-    return last;
+    return far.version;
   }
 }

@@ -43,11 +43,11 @@ export class Link {
     void this.far.greetings.run();
   }
 
-  /** The previous release cannot read the entry afterwards. A failed write is repeated at the next greeting. */
+  /** A failed write is repeated at the next greeting. */
   #keepVersion(): void {
-    const { clusterVersion, logger } = this.#node;
+    const { logger } = this.#node;
     const { version } = this.far;
-    if (clusterVersion.isNewest && version >= VERSIONS.max && version > this.#cursors.linkedVersion)
+    if (version >= VERSIONS.min && version > this.#cursors.linkedVersion)
       void unattended(logger, "link_version_not_kept", () => this.#cursors.keepVersion(version));
   }
 

@@ -49,7 +49,6 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
   readonly #clients: ClientRequests;
   readonly #restored: Restored;
   readonly #table: LinkTable;
-  readonly #versions: LinkVersions;
   readonly #answers: LinkAnswers;
 
   constructor(node: LocalNode, clients: ClientRequests, { facts, collector }: Tombstones) {
@@ -58,8 +57,8 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     this.#clients = clients;
     this.#restored = new Restored(node, owners);
     this.#table = new LinkTable(node, clients, this.#restored);
-    this.#versions = new LinkVersions(node, this.#table);
-    this.#answers = new LinkAnswers(node, clients, collector, owners, this.#table, this.#versions);
+    const versions = new LinkVersions(node, this.#table);
+    this.#answers = new LinkAnswers(node, clients, collector, owners, this.#table, versions);
     this.topics = { link: (body) => owners.answer(body) };
     collector.others = this;
     clients.replicated.link(this);
@@ -213,12 +212,9 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     far.greetings.stop();
     const greeting = await far.greet(looks);
     const linked = this.#table.of(bucketName).map((each) => each.far);
-    if (
-      greeting !== undefined &&
-      far.isOlder &&
-      this.#versions.mayHoldNewest(bucketName) &&
-      !isInGroup(greeting, linked)
-    )
+    // A bucket that is held back already has no newer records, so its links may change.
+    const isHeldBack = linked.some((each) => each.isOlder);
+    if (greeting !== undefined && far.isOlder && !isHeldBack && !isInGroup(greeting, linked))
       throw new HutchError(
         "link-conflict",
         `Cannot link bucket "${bucketName}" to ${link}: that cluster, or one that it is linked to, has an older ` +

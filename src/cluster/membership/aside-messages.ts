@@ -6,7 +6,6 @@ import {
   message,
   optional,
   struct,
-  u16,
   varint,
   whole,
 } from "../../base/encoding/message-table.ts";
@@ -41,10 +40,3 @@ export type LeaseAnswer = ValueOf<typeof answer>;
 /** These travel in datagrams, and at a broken link also through a relay. */
 export const LEASE_QUESTION = message(question, FORMAT);
 export const LEASE_ANSWER = message(answer, ANSWER_FORMAT);
-
-/** What 0.13.0 sends to a caller whose version it does not know yet. */
-export const PADDED_LEASE_ANSWER = message(struct({ ...lease, padding: u16, ...grounds }), FORMAT);
-
-export function decodeLease(body: Uint8Array): LeaseAnswer {
-  return (body[0] === FORMAT ? PADDED_LEASE_ANSWER : LEASE_ANSWER).decode(body);
-}

@@ -28,7 +28,7 @@ import { callEach } from "../peers/pacing/call-each.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
 import type { KnockMessage, KnockReply, PeerRequest } from "../peers/peer-messages.ts";
-import { VERSIONS, type VersionRange } from "../peers/peer-protocol.ts";
+import type { VersionRange } from "../peers/peer-protocol.ts";
 import { hasCluster, readRefusal, refuseOtherVersion, uncertified } from "../peers/peer-refusal.ts";
 import { addressObjection } from "./first-seed.ts";
 import { FoundingClaim, type Rival } from "./founding-claim.ts";
@@ -51,14 +51,14 @@ interface Heard extends ClaimAnswer {
 }
 
 export type FoundCluster = FormedCluster & {
-  /** The cluster version is the newest one, so this node begins with it. */
-  readonly isNewest: boolean;
+  /** The cluster version, with which this node begins. */
+  readonly version: number;
 };
 
 interface Founders {
   readonly callable: readonly LayoutMember[];
-  /** All of them run this release. */
-  readonly isNewest: boolean;
+  /** The highest version that all of them support. */
+  readonly version: number;
 }
 
 const ASK_EVERY_MS = 200;
@@ -186,7 +186,7 @@ export class Formation {
     const ofSeeds = answers.filter((answer) => typeof answer !== "string");
     const heard = [...ofSeeds, ...ofRivals];
     for (const { of, versions } of heard)
-      if (of.kind !== "fresh") return { ...of, isNewest: versions.min >= VERSIONS.max };
+      if (of.kind !== "fresh") return { ...of, version: versions.min };
     for (const rival of heard.flatMap((answer) => answer.rivals)) claim.noteRival(rival);
     const fresh = ofSeeds.flatMap(({ of }) => (of.kind === "fresh" ? [of.member] : []));
     const answered = fresh.filter(({ id }) => id !== self.id).length;
@@ -271,7 +271,7 @@ export class Formation {
       if (versions !== undefined) responding.set(member.id, versions);
     });
     const callable = known.filter(({ id }) => responding.has(id));
-    return { callable, isNewest: responding.values().every(({ max }) => max >= VERSIONS.max) };
+    return { callable, version: Math.min(...responding.values().map(({ max }) => max)) };
   }
 
   /** `undefined` unless the node responds at its address. */
@@ -290,7 +290,7 @@ export class Formation {
     return undefined;
   }
 
-  private found({ callable, isNewest }: Founders): FoundCluster {
+  private found({ callable, version }: Founders): FoundCluster {
     const { config, directory, peers } = this;
     const { q, clusterId, clusterSecret } = directory.identity;
     // Of the nodes with one name, the last of this list is in the layout. The others are refused when they ask again.
@@ -299,7 +299,7 @@ export class Formation {
     const members = [...new Map(byName.values().map((one) => [one.id, one])).values()];
     const layout = assignLayout({ version: 1, q, n: config.n, members });
     peers.options.logger.info("cluster_founded", { nodes: members.length, partitions: q });
-    return { clusterId, clusterSecret, layouts: LayoutState.first(layout), isNewest };
+    return { clusterId, clusterSecret, layouts: LayoutState.first(layout), version };
   }
 
   /** The responses are in the order of the seeds. */

@@ -38,7 +38,7 @@ export class LostDirectoryGuard {
 
   constructor(node: NodeParts, ports: ConnectionPorts) {
     this.#node = node;
-    // The version of a cluster of one is the newest, and the former cluster may be in the middle of an upgrade.
+    // A cluster of one has raised its version, and the former cluster may be in the middle of an upgrade.
     this.#ports = { ...ports, hello: () => ({ ...ports.hello(), versions: VERSIONS }) };
     node.events.foreignDatagram.on((from) => {
       if (node.clock.monoMs() >= this.#nextMs) void this.#check(from);

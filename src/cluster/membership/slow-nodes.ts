@@ -20,7 +20,6 @@ import { type Topics, hear } from "../peers/topics.ts";
 import {
   LEASE_ANSWER,
   LEASE_QUESTION,
-  decodeLease,
   type LeaseAnswer,
   type LeaseQuestion,
 } from "./aside-messages.ts";
@@ -187,7 +186,7 @@ export class SlowNodes implements Mechanism {
     const repeatMs = REPEAT_MS[this.#node.cluster.aside.causeOf(peer) ?? "none"];
     const direct = this.#calls
       .call(peer, question, ASK_TIMEOUT_MS, repeatMs)
-      .then((answer) => answer && decodeLease(answer));
+      .then((answer) => answer && LEASE_ANSWER.decode(answer));
     const { relay } = this.#node.cluster;
     if (!relay.goesAround(peer)) return direct;
     // A broken pair passes no datagram, whereas a lossy node may respond to nothing else.
@@ -196,7 +195,7 @@ export class SlowNodes implements Mechanism {
       relay,
       peer,
       { topic: "lease", body: plain },
-      { decode: decodeLease },
+      LEASE_ANSWER,
       ASK_TIMEOUT_MS,
       "client",
     );

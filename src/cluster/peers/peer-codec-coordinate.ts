@@ -10,7 +10,7 @@
  *   bucket text | key bytes | write (`peer-codec-write.ts`)
  *
  * A new flag takes the next bit, and a line each in `flagsOf` and `decodeCoordinate`. The previous release cannot read
- * it, so it is set only at the newest cluster version (`cluster-version.ts`).
+ * it, so it is set only from the cluster version that adds it (`cluster-version.ts`).
  */
 import { type ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
 import type { ByteWriter } from "../../base/encoding/byte-writer.ts";

@@ -334,7 +334,7 @@ export interface ScanReply {
   readonly hasMore: boolean;
   /** Only for `range`, and omitted if 0: the dead keys that were left out. */
   readonly skippedCount?: number;
-  /** Only for the `range` of a bucket, since version 18: the partitions in which the receiver had to seek. */
+  /** Only for the `range` of a bucket: the partitions in which the receiver had to seek. */
   readonly soughtCount?: number;
   /** Part of the range is lost here. */
   readonly isIncomplete: boolean;

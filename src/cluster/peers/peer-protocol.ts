@@ -44,12 +44,12 @@ import { decodeRequest, encodeRequest, REQUEST_CODES } from "./peer-codec-reques
 import type { PeerReply, PeerRequest } from "./peer-messages.ts";
 import { isTraceable, readTrace, TRACE_BYTES_MIN, traceOf, writeTrace } from "./peer-trace.ts";
 
-/** Versions of batches that this build speaks. The oldest is that of the previous release (`cluster-version.ts`). */
 export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const VERSIONS: VersionRange = { min: 17, max: 18 };
+/** Versions of batches that this build speaks. The oldest is that of the previous release (`cluster-version.ts`). */
+export const VERSIONS = { min: 18, max: 18 } as const satisfies VersionRange;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

@@ -58,7 +58,7 @@ const WRONG_CLUSTER: Refusal = {
 };
 /** The two ways from a release without a common protocol to this one. */
 export const UPGRADE_WAYS =
-  "upgrade older releases to 0.13.0 first, or stop the whole cluster and start all nodes on the new version";
+  "upgrade older releases to 0.14.0 first, or stop the whole cluster and start all nodes on the new version";
 const VERSION_MISMATCH: Refusal = {
   status: 426,
   code: "version-mismatch",

@@ -13,7 +13,6 @@ import {
 import { REPLY_CODES, decodeReply, encodeReply } from "./peer-codec-replies.ts";
 import { REQUEST_CODES, decodeRequest, encodeRequest } from "./peer-codec-requests.ts";
 import type { PeerReply, PeerRequest } from "./peer-messages.ts";
-import { decodeStrongWriteOf16, decodeWriteOf16 } from "./relayed-writes-of-16.ts";
 
 const FORMAT = 1;
 
@@ -23,7 +22,7 @@ export const RELAY_QUESTION = message(
     target: node,
     /** Of the target's process. The origin takes the end of that process for the end of its request. */
     generation: varint,
-    /** A protocol version that the origin and the target share. Only 0.13.0 looks at it. */
+    /** A protocol version that the origin and the target share. No node reads it. */
     version: u8,
     request: rest,
   }),
@@ -43,10 +42,9 @@ const anyRequest: Field<PeerRequest> = {
     encodeRequest(writer, request);
   },
   read(reader) {
-    const code = reader.u8();
-    const request = decodeWriteOf16(code, reader) ?? decodeRequest(code, reader);
+    const request = decodeRequest(reader.u8(), reader);
     if (request === undefined) throw new DecodeError("Cannot read request: its kind is unknown");
-    return (request.kind === "strong" && decodeStrongWriteOf16(request.body)) || request;
+    return request;
   },
 };
 

@@ -89,7 +89,7 @@ const CAUSES: readonly Cause[] = [
     advice: (nodes) =>
       `The release on ${nodes} shares no protocol version with the others. ` +
       "If it is the previous release, upgrade it: no node goes back once the cluster version has risen. " +
-      "Upgrade older releases to 0.13.0 first, " +
+      "Upgrade older releases to 0.14.0 first, " +
       "or stop the whole cluster and start all nodes on the new version.",
   },
   {

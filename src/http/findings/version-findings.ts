@@ -3,26 +3,22 @@ import type { Finding, Note, VersionState } from "../../administration/findings.
 import type { LinkSummary } from "../../administration/reports.ts";
 import { about, listed } from "./rule-parts.ts";
 
-export function upgradeFindings({ current, newest, heldBackBy }: VersionState): Finding[] {
-  const remedy = `Start each of them with hutch ${newest}, one at a time. Replace or remove a lost one.`;
+export function upgradeFindings({ current, target, heldBackBy }: VersionState): Finding[] {
+  const remedy = `Start each of them with hutch ${target}, one at a time. Replace or remove a lost one.`;
   return about(
     heldBackBy.map((name) => ({ name })),
     { code: "upgrade-unfinished", severity: "warning", remedy },
     (names) =>
       `The cluster version stays at ${current} until ${names} ${heldBackBy.length === 1 ? "is" : "are"} ` +
-      `seen running ${newest}, so the new features of that release are off.`,
+      `seen running ${target}, so the new features of that release are off.`,
   );
 }
 
-/** Until this cluster is upgraded itself, its links hold nothing back. */
-export function olderLinkNotes(
-  { current, newest }: VersionState,
-  links: readonly LinkSummary[],
-): Note[] {
+export function olderLinkNotes({ current }: VersionState, links: readonly LinkSummary[]): Note[] {
   const older = links.filter(({ olderVersion }) => olderVersion !== undefined);
-  if (current !== newest || older.length === 0) return [];
+  if (older.length === 0) return [];
   const which = listed(older.map(({ bucket, cluster }) => `${bucket} (linked to ${cluster})`));
   const message = `These buckets stay at the cluster version ${older[0]!.olderVersion}: ${which}.`;
-  const remedy = `Upgrade all clusters of these buckets to hutch ${newest}, also those beyond the linked ones.`;
+  const remedy = `Upgrade all clusters of these buckets to hutch ${current}, also those beyond the linked ones.`;
   return [{ code: "link-older", nodes: [], message, remedy }];
 }

@@ -50,7 +50,7 @@ export class Crdts implements WorkloadRun {
     this.#part = part;
     this.findings = this.#client.findings;
     const { caller, prng } = this.#client;
-    this.#carts = new MergingClients(caller, prng.fork("carts"), !stage.plan.olderNodes?.length);
+    this.#carts = new MergingClients(caller, prng.fork("carts"));
   }
 
   run(): Promise<unknown> {

@@ -151,10 +151,8 @@ export class LateWriters implements WorkloadRun {
   }
 
   async #finish(job: Job, call: Call, read?: SentWrite): Promise<void> {
-    // The previous release offers a write again without looking for its first version.
-    const hasOlderNodes = (this.#client.stage.plan.olderNodes ?? []).length > 0;
     this.#judged.push(job);
-    await this.#send(job, this.#begin(job, "done", hasOlderNodes ? undefined : read), call);
+    await this.#send(job, this.#begin(job, "done", read), call);
   }
 
   #begin({ writes }: Job, value: string | undefined, follows?: SentWrite): SentWrite {

@@ -97,15 +97,12 @@ interface Shown {
 export class MergingClients {
   readonly #world: ClientWorld;
   readonly #prng: Prng;
-  readonly #mayReplace: boolean;
   readonly #carts: Cart[] = [];
   readonly #open: Cart[] = [];
   #requests = 0;
   #isOver = false;
 
-  /** @param mayReplace false while a member runs the previous release */
-  constructor(world: ClientWorld, prng: Prng, mayReplace = true) {
-    this.#mayReplace = mayReplace;
+  constructor(world: ClientWorld, prng: Prng) {
     this.#world = world;
     this.#prng = prng;
   }
@@ -211,7 +208,7 @@ export class MergingClients {
     const increment = { [field]: 4 ** digit };
     if (!this.#prng.chance(0.05)) return this.#send(cart, item, { increment }, "", nodes);
     // It begins anew, with what it brings itself.
-    const isWhole = this.#mayReplace && digit % 2 === 1;
+    const isWhole = digit % 2 === 1;
     const isAbout = (other: Item): boolean =>
       other.field === field ? other.digit !== digit : isWhole;
     const both = Object.assign(item, { isAbout, shown: undefined });

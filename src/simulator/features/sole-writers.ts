@@ -70,8 +70,8 @@ export class SoleWriters implements WorkloadRun, ClientWorld {
     const { history, findings } = this;
     const { cluster, plan, troubles } = this.#stage;
     for (const { outcome } of history.operations) findings.outcomes[outcome]++;
-    // Beside the previous release a put has no second round, and a quorum of fewer replicas outlasts no failure.
-    if ((plan.olderNodes ?? []).length > 0 || Math.min(cluster.config.n, plan.nodes) < 3) return;
+    // A quorum of fewer replicas outlasts no failure.
+    if (Math.min(cluster.config.n, plan.nodes) < 3) return;
     findings.judgedCount = readAll(cluster, history).length;
     findings.violations.push(
       ...checkSoleWriters(history, {

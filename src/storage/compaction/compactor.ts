@@ -315,7 +315,6 @@ export class Compactor {
       bytesPerSecond: options.compactionBytesPerSecond,
       hurry: this.tables.hurry,
       blobValueBytes: options.blobValueBytes,
-      hasPrefixFilter: options.writesPrefixFilters?.(),
       wastedBlobs: new Set(copied.values().filter(mayCopy)),
       retention: options.retention(),
     };

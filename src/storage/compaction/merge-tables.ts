@@ -59,7 +59,6 @@ export interface MergeJob {
   readonly hurry?: Hurry;
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
-  readonly hasPrefixFilter?: boolean | undefined;
   /** Values in these are rewritten, so that nothing refers to them any more. */
   readonly wastedBlobs: ReadonlySet<number>;
 }
@@ -253,7 +252,6 @@ class MergeOutputs {
       origin: "compaction",
       createdMs: this.environment.clock.wallMs(),
       blobValueBytes: this.job.blobValueBytes,
-      hasPrefixFilter: this.job.hasPrefixFilter,
       dueOf: this.dueOf,
     });
     return this.writer;

@@ -21,7 +21,6 @@ import { alwaysDue, type DueOf } from "../table/block-summary.ts";
 import type { Compression } from "../table/compression.ts";
 import { SparseIndex } from "../table/sparse-index.ts";
 import { TableFile } from "../table/table-file.ts";
-import { PREFIX_FILTER_VERSION } from "../table/footer.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import { TableWriter } from "../table/table-writer.ts";
 
@@ -59,7 +58,6 @@ export async function salvageTable(
     origin: "salvage",
     createdMs,
     dueOf,
-    hasPrefixFilter: input.version >= PREFIX_FILTER_VERSION,
   } as const;
   const blobs = new BlobReader(disk, compression);
   let writer: TableWriter | undefined;

@@ -173,7 +173,6 @@ export class Ingestion implements TableOwner {
         tableId: manifest.reserveFileIds(1),
         blockBytes: options.blockBytes,
         blobValueBytes: options.blobValueBytes,
-        hasPrefixFilter: options.writesPrefixFilters?.(),
       };
       const table = await ports.workers.run<IngestJob, TableMetadata | undefined>(
         "ingest",

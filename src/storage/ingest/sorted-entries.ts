@@ -52,7 +52,6 @@ export interface IngestJob {
   readonly blockBytes: number;
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
-  readonly hasPrefixFilter?: boolean | undefined;
 }
 
 export class SortedEntries {
@@ -123,7 +122,6 @@ export async function writeSortedEntries(
   const writer = new TableWriter(disk, job.tableId, {
     blockBytes,
     blobValueBytes,
-    hasPrefixFilter: job.hasPrefixFilter,
     compression: isCompressible(job, compression) ? compression : undefined,
     dueOf,
     origin: "flush",

@@ -29,7 +29,6 @@ export interface FlushJob {
   readonly blockBytes: number;
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
-  readonly hasPrefixFilter?: boolean | undefined;
   readonly isUncompressed?: boolean;
 }
 
@@ -48,7 +47,6 @@ export function flushInWorker(
     tableId: ids.reserveFileIds(1),
     blockBytes: options.blockBytes,
     blobValueBytes: options.blobValueBytes,
-    hasPrefixFilter: options.writesPrefixFilters?.(),
     isUncompressed,
   };
   return workers.run<FlushJob, TableMetadata | undefined>("flush", job, isUrgent);
@@ -68,7 +66,6 @@ export async function flushMemtable(
   const writer = new TableWriter(environment.disk, job.tableId, {
     blockBytes: job.blockBytes,
     blobValueBytes: job.blobValueBytes,
-    hasPrefixFilter: job.hasPrefixFilter,
     dueOf,
     compression: job.isUncompressed === true ? undefined : compression,
     origin: "flush",

@@ -52,15 +52,14 @@ const FIELDS = struct<Omit<TableProperties, "blobs" | "prefixFilterBytes">>({
 });
 const BLOBS = list(struct<BlobUse>({ id: varint, bytes: varint }), Infinity);
 
-export function encodeProperties(properties: TableProperties): Uint8Array {
+export function encodeProperties(
+  properties: TableProperties & { readonly prefixFilterBytes: number },
+): Uint8Array {
   const writer = new ByteWriter(128);
-  const { blobs, prefixFilterBytes } = properties;
-  const earlier = blobs.length === 0 ? PROPERTIES_VERSION : VERSION_WITH_BLOBS;
-  const version = prefixFilterBytes === undefined ? earlier : VERSION_WITH_PREFIX_FILTER;
-  writer.u8(version);
+  writer.u8(VERSION_WITH_PREFIX_FILTER);
   FIELDS.write(writer, properties);
-  if (version >= VERSION_WITH_BLOBS) BLOBS.write(writer, blobs);
-  if (prefixFilterBytes !== undefined) writer.varint(prefixFilterBytes);
+  BLOBS.write(writer, properties.blobs);
+  writer.varint(properties.prefixFilterBytes);
   return writer.finish();
 }
 

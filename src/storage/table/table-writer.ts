@@ -30,7 +30,7 @@ import {
   UNCOMPRESSED,
   ZSTD,
 } from "./compression.ts";
-import { encodeFooter, FOOTER_BYTES, PREFIX_FILTER_VERSION, SUMMARY_VERSION } from "./footer.ts";
+import { encodeFooter, FOOTER_BYTES, TABLE_FORMAT_VERSION } from "./footer.ts";
 import { PrefixFilterWriter } from "./prefix-filter.ts";
 import { encodeRunDirectory, indexPiecesOf } from "./run-directory.ts";
 import { endSection, tableSalt, TRAILER_BYTES } from "./section.ts";
@@ -51,8 +51,6 @@ export interface TableWriterOptions {
   readonly blobValueBytes: number;
   /** For the block summaries. */
   readonly dueOf: DueOf;
-  /** Without one the table has version 2, which 0.13.0 reads. */
-  readonly hasPrefixFilter: boolean | undefined;
 }
 
 export const TABLE_WRITER_DEFAULTS: TableWriterOptions = {
@@ -62,7 +60,6 @@ export const TABLE_WRITER_DEFAULTS: TableWriterOptions = {
   createdMs: 0,
   blobValueBytes: Infinity,
   dueOf: alwaysDue,
-  hasPrefixFilter: false,
 };
 
 /** Appends are collected to about this much: a system call per block would cost more than the block. */
@@ -107,7 +104,7 @@ export class TableWriter {
   private offered: OriginalBlock | undefined;
   private original: OriginalBlock | undefined;
   private isFinished = false;
-  readonly #prefixes: PrefixFilterWriter | undefined;
+  readonly #prefixes = new PrefixFilterWriter();
   entryCount = 0;
 
   constructor(disk: Disk, id: number, options: Partial<TableWriterOptions> = {}) {
@@ -115,7 +112,6 @@ export class TableWriter {
     this.id = id;
     this.options = { ...TABLE_WRITER_DEFAULTS, ...options };
     this.salt = tableSalt(id);
-    this.#prefixes = this.options.hasPrefixFilter === true ? new PrefixFilterWriter() : undefined;
     this.file = new FileWriter(disk, fileName("table", id));
   }
 
@@ -127,7 +123,7 @@ export class TableWriter {
       this.index.bytes +
       this.summaries.bytes +
       bloomBytesFor(this.entryCount) +
-      (this.#prefixes?.bytes ?? 0) +
+      this.#prefixes.bytes +
       4 * TRAILER_BYTES +
       PROPERTIES_BYTES_ESTIMATE +
       FOOTER_BYTES
@@ -225,7 +221,7 @@ export class TableWriter {
     this.offered = undefined;
     this.block.add(keyBytes, keyStart, keyEnd, kind, sequence, valueBytes, valueStart, valueEnd);
     this.rememberHash(keyBytes, keyStart, keyEnd);
-    this.#prefixes?.add(keyBytes, keyStart, keyEnd, this.#sharedBytes(keyBytes, keyStart, keyEnd));
+    this.#prefixes.add(keyBytes, keyStart, keyEnd, this.#sharedBytes(keyBytes, keyStart, keyEnd));
     this.rememberKey(keyBytes, keyStart, keyEnd);
     if (sequence < this.smallestSequence) this.smallestSequence = sequence;
     if (sequence > this.largestSequence) this.largestSequence = sequence;
@@ -290,10 +286,6 @@ export class TableWriter {
     return shared;
   }
 
-  get #version(): number {
-    return this.#prefixes === undefined ? SUMMARY_VERSION : PREFIX_FILTER_VERSION;
-  }
-
   private rememberKey(keyBytes: Uint8Array, keyStart: number, keyEnd: number): void {
     const length = keyEnd - keyStart;
     if (this.entryCount === 0) this.smallestKey = keyBytes.slice(keyStart, keyEnd);
@@ -344,9 +336,8 @@ export class TableWriter {
     for (const piece of pieces) content.raw(piece);
     const indexBytes = this.writeSection(content.view(), UNCOMPRESSED);
     const keyFilterBytes = this.writeSection(this.bloomFilter(), UNCOMPRESSED);
-    const prefixFilterBytes =
-      this.#prefixes && this.writeSection(this.#prefixes.content(), UNCOMPRESSED);
-    const bloomBytes = keyFilterBytes + (prefixFilterBytes ?? 0);
+    const prefixFilterBytes = this.writeSection(this.#prefixes.content(), UNCOMPRESSED);
+    const bloomBytes = keyFilterBytes + prefixFilterBytes;
     const propertiesBytes = this.writeSection(this.properties(prefixFilterBytes), UNCOMPRESSED);
     const directoryBytes = this.writeSummaries(index, pieces);
     const fileBytes = this.writtenBytes + FOOTER_BYTES;
@@ -355,7 +346,7 @@ export class TableWriter {
     const usesBlobs = this.blobBytes.size > 0;
     const sections = { blockCount, indexOffset, indexBytes, bloomBytes, propertiesBytes };
     const { bytes, checksum } = encodeFooter(
-      { version: this.#version, tableId, fileBytes, usesBlobs, directoryBytes, ...sections },
+      { version: TABLE_FORMAT_VERSION, tableId, fileBytes, usesBlobs, directoryBytes, ...sections },
       checksums.view(),
     );
     this.output.raw(bytes);
@@ -378,7 +369,7 @@ export class TableWriter {
     return filter;
   }
 
-  private properties(prefixFilterBytes: number | undefined): Uint8Array {
+  private properties(prefixFilterBytes: number): Uint8Array {
     const { contentBytes } = this;
     const { origin, createdMs } = this.options;
     return encodeProperties({
@@ -393,7 +384,7 @@ export class TableWriter {
   private metadata(fileBytes: number, checksum: number): TableMetadata {
     return {
       id: this.id,
-      version: this.#version,
+      version: TABLE_FORMAT_VERSION,
       fileBytes,
       entryCount: this.entryCount,
       deletionCount: this.deletionCount,

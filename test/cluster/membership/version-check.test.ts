@@ -37,7 +37,7 @@ function stopped({ isFlushed = false, flags = {} } = {}) {
   return { disk, check, asWrittenByRelease, members };
 }
 
-const REFUSED = { code: "data-refused", message: expect.stringContaining("0.13.0") };
+const REFUSED = { code: "data-refused", message: expect.stringContaining("0.14.0") };
 
 test.each([
   ["the log", {}],

@@ -13,6 +13,7 @@ import type { ClusterView } from "../../../src/cluster/local/view/cluster-view.t
 import { firstView } from "../../../src/cluster/local/view/first-view.ts";
 import { ViewHolder } from "../../../src/cluster/local/view/view-holder.ts";
 import { PeerError, type PeerReply, type Peers } from "../../../src/cluster/peers/peer-messages.ts";
+import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { LayoutState } from "../../../src/ring/layout-state.ts";
 import type { LayoutMember } from "../../../src/ring/layout.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
@@ -146,7 +147,7 @@ export class TestDirectory implements NodeDirectory {
       nodeId: new Uint8Array([1, 2, 3, 4, 5, 6, 7, 8]),
       generation: 1,
       incarnation: 1,
-      peerVersionMin: 0,
+      peerVersionMin: VERSIONS.min,
       clusterId: new Uint8Array(16).fill(7),
       clusterSecret: new Uint8Array(16).fill(9),
       q: 16,

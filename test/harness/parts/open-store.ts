@@ -50,7 +50,6 @@ export const DEFAULT_STORE_OPTIONS: StoreOptions = {
 
 /** Small sizes, so that every rare path happens within a few hundred operations. */
 export const SMALL_OPTIONS: StoreOptions = {
-  writesPrefixFilters: () => true,
   ...DEFAULT_STORE_OPTIONS,
   memtableBytes: 4096,
   walSegmentBytes: 16_384,

@@ -178,7 +178,7 @@ describe("rules", () => {
       ...listingFindings(checked),
       ...upgradeFindings({
         current: "0.13.0",
-        newest: "0.14.0",
+        target: "0.14.0",
         heldBackBy: thin.map(({ id }) => id),
       }),
       unchosenFinding(["app", "app.db1"], ""),

@@ -187,7 +187,7 @@ describe("notes", () => {
         all.map(({ name }) => name),
       ),
       ...olderLinkNotes(
-        { current: "0.14.0", newest: "0.14.0", heldBackBy: [] },
+        { current: "0.14.0", target: "0.14.0", heldBackBy: [] },
         all.map(({ name }) => ({ bucket: name, cluster: "us", olderVersion: "0.13.0" })),
       ),
       unchosenFinding(["app", "app.db1"], "once a second node joins"),

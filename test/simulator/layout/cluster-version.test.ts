@@ -1,9 +1,14 @@
-/** The cluster version rises when all members are known to run this release. */
-import { describe, expect, test } from "bun:test";
-import { VERSIONS, encodeHello } from "../../../src/cluster/peers/peer-protocol.ts";
+/** The cluster version rises when all members are known to run the next release, which these tests pretend to be. */
+import { describe, expect, spyOn, test } from "bun:test";
+import { DecodeError } from "../../../src/base/encoding/byte-reader.ts";
+import { LINK_QUESTION } from "../../../src/cluster/links/link-messages.ts";
+import { encodeHello } from "../../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { readIdentity } from "../../../src/storage/data-directory.ts";
 import { LinkedClusters, SHOP } from "../../support/linked-clusters.ts";
+import { NEXT, OWN, asNextRelease } from "../../support/next-release.ts";
+
+asNextRelease();
 
 const NOTICE_MS = 20_000;
 const RAISED = "cluster_version_raised";
@@ -14,7 +19,7 @@ const localOf = (cluster: SimCluster, node: number) => cluster.node(node).inside
 function releasesOf(...names: string[]) {
   const older = new Set(names);
   return {
-    parametersOf: (name: string) => (older.has(name) ? { announcedVersion: VERSIONS.min } : {}),
+    parametersOf: (name: string) => (older.has(name) ? { announcedVersion: OWN.version } : {}),
     upgrade(cluster: SimCluster, node: number): void {
       if (cluster.isStarted(node)) cluster.crash(node);
       older.delete(cluster.names[node]);
@@ -38,10 +43,9 @@ test.each([0, 2])("an older founding member is waited for, also while it is down
   const { cluster, at, upgrade } = besideOlder([`n${older + 1}`]);
   cluster.crash(older);
   cluster.world.run(NOTICE_MS);
-  expect(() => at(1).expectNewest("use it")).toThrow("Cannot use it until the upgrade");
+  expect(at(1).current).toBe(OWN.version);
   upgrade(older);
-  for (const node of [0, 1, 2]) expect(at(node).current).toBe(VERSIONS.max);
-  expect(() => at(1).expectNewest("use it")).not.toThrow();
+  for (const node of [0, 1, 2]) expect(at(node).current).toBe(NEXT.version);
   expect(cluster.lastWords()).toContain(RAISED);
 });
 
@@ -50,7 +54,11 @@ test("a member that has stayed down since a whole stop is waited for", () => {
   for (const index of [0, 1, 2]) cluster.crash(index);
   for (const index of [0, 1]) cluster.restart(index);
   cluster.world.run(NOTICE_MS);
-  expect([at(0).isNewest, at(1).isNewest, holders()]).toEqual([false, false, ["n3"]]);
+  expect([at(0).hasReached(NEXT.version), at(1).hasReached(NEXT.version), holders()]).toEqual([
+    false,
+    false,
+    ["n3"],
+  ]);
 });
 
 test("a node that was down at the end of the upgrade learns the version from a handshake", () => {
@@ -60,16 +68,16 @@ test("a node that was down at the end of the upgrade learns the version from a h
   for (const index of [1, 2, 3]) cluster.crash(index);
   for (const index of [0, 1]) cluster.restart(index);
   cluster.world.run(NOTICE_MS);
-  expect([at(0).isNewest, at(1).isNewest]).toEqual([true, true]);
+  expect([at(0).hasReached(NEXT.version), at(1).hasReached(NEXT.version)]).toEqual([true, true]);
 });
 
 test("the findings name the version, and the members that hold it back", () => {
   const { report, holders, upgrade } = besideOlder(["n2", "n3"]);
-  expect([report().clusterVersion, holders().sort()]).toEqual(["0.13.0", ["n2", "n3"]]);
+  expect([report().clusterVersion, holders().sort()]).toEqual([OWN.release, ["n2", "n3"]]);
   upgrade(1);
   expect(holders()).toEqual(["n3"]);
   upgrade(2);
-  expect([report().clusterVersion, holders()]).toEqual(["0.14.0", undefined]);
+  expect([report().clusterVersion, holders()]).toEqual([NEXT.release, undefined]);
 });
 
 test("the version rises when the member that holds it back is removed", () => {
@@ -80,7 +88,7 @@ test("the version rises when the member that holds it back is removed", () => {
   expect(cluster.request(0, "/v1/cluster/nodes/n4/remove", remove).status).toBe(202);
   cluster.waitFor(
     "the version has risen",
-    () => [0, 1, 2].every((node) => at(node).isNewest),
+    () => [0, 1, 2].every((node) => at(node).hasReached(NEXT.version)),
     NOTICE_MS,
   );
 });
@@ -95,12 +103,12 @@ test("a link of the previous release ends when the version rises", () => {
     const bytes = encodeHello({
       ...hello,
       nodeId: `${max}`.repeat(8),
-      versions: { min: VERSIONS.min, max },
+      versions: { min: OWN.version, max },
     });
     void peers.options.transport.connect(cluster.peerAddress(0), bytes, 1000, () => events);
     return link;
   };
-  const links = [VERSIONS.min, VERSIONS.max].map(linkOf);
+  const links = [OWN.version, NEXT.version].map(linkOf);
   cluster.world.run(1000);
   expect(links.map(({ hasEnded }) => hasEnded)).toEqual([false, false]);
   upgrade(2);
@@ -112,7 +120,7 @@ test("a joining node takes the version of its cluster", () => {
   const join = () => {
     const node = cluster.add();
     cluster.waitFor("the node has started", () => cluster.isStarted(node), NOTICE_MS);
-    return at(node).isNewest;
+    return at(node).hasReached(NEXT.version);
   };
   expect(join()).toBe(false);
   upgrade(2);
@@ -120,10 +128,10 @@ test("a joining node takes the version of its cluster", () => {
 });
 
 test.each([1, 3])(
-  "a new cluster of %d begins at the newest version, and need not raise it",
+  "a new cluster of %d begins at the next version, and need not raise it",
   (nodes) => {
     const { cluster, at } = besideOlder([], nodes);
-    for (const node of cluster.present) expect(at(node).isNewest).toBe(true);
+    for (const node of cluster.present) expect(at(node).hasReached(NEXT.version)).toBe(true);
     expect(cluster.lastWords()).not.toContain(RAISED);
   },
 );
@@ -131,9 +139,21 @@ test.each([1, 3])(
 test("the directory of a single node has the format of its version from its start on", () => {
   const { cluster, at, upgrade } = besideOlder(["n1"], 1);
   const format = () => readIdentity(cluster.machines[0].disk).format;
-  expect([at(0).isNewest, format()]).toEqual([false, 3]);
+  expect([at(0).hasReached(NEXT.version), format()]).toEqual([false, 4]);
   upgrade(0);
-  expect([at(0).isNewest, format()]).toEqual([true, 4]);
+  expect([at(0).hasReached(NEXT.version), format()]).toEqual([true, 5]);
+});
+
+test("beside a member that is not upgraded, the features of its release stay on", () => {
+  const { cluster, at } = besideOlder(["n3"]);
+  const replace = { method: "PATCH", body: '{"replace":[52,13,52]}' };
+  for (const node of cluster.present) {
+    expect(at(node).current).toBe(OWN.version);
+    expect(cluster.request(node, `/v1/kv/b/k${node}`, replace).text).toBe("[52,13,52]");
+    const { store } = cluster.node(node).inside;
+    cluster.world.runUntil(store.flush());
+    expect(new Set(store.openTables.map(({ metadata }) => metadata.version))).toEqual(new Set([3]));
+  }
 });
 
 describe("a linked bucket", () => {
@@ -150,11 +170,11 @@ describe("a linked bucket", () => {
       if (others.length > 0) expect(linkOf(at, others).status).toBe(200);
     }
     linked.world.run(NOTICE_MS);
-    const isNewest = (side: SimCluster, bucket = SHOP): boolean => {
+    const hasRisen = (side: SimCluster, bucket = SHOP): boolean => {
       const { clusterVersion, buckets } = localOf(side, 0);
-      return clusterVersion.isNewestFor(buckets.get(bucket));
+      return clusterVersion.hasReached(NEXT.version, buckets.get(bucket));
     };
-    return { linked, sides, linkOf, isNewest, upgradeLast: () => upgrade(sides.at(-1), 0) };
+    return { linked, sides, linkOf, hasRisen, upgradeLast: () => upgrade(sides.at(-1), 0) };
   }
 
   test.each([
@@ -178,29 +198,50 @@ describe("a linked bucket", () => {
       ],
     ],
   ])("has the lowest version of its clusters: %s", (_, count, pairs) => {
-    const { sides, isNewest, upgradeLast } = linkedAs(pairs, count);
+    const { sides, hasRisen, upgradeLast } = linkedAs(pairs, count);
     const notes = () => sides[0].json(0, "/v1/cluster/findings").notes.map(({ code }) => code);
-    expect(sides.filter((side) => isNewest(side))).toHaveLength(0);
-    expect(isNewest(sides[0], "unlinked")).toBe(true);
+    expect(sides.filter((side) => hasRisen(side))).toHaveLength(0);
+    expect(hasRisen(sides[0], "unlinked")).toBe(true);
     expect(notes()).toContain("link-older");
     upgradeLast();
-    expect(sides.filter((side) => isNewest(side))).toHaveLength(count);
+    expect(sides.filter((side) => hasRisen(side))).toHaveLength(count);
     expect(notes()).not.toContain("link-older");
   });
 
+  test("keeps the features of the older cluster's release", () => {
+    const { linked, sides } = linkedAs([[0, 1]], 2);
+    const replace = { method: "PATCH", body: '{"replace":[52,13,52]}' };
+    expect(sides[0].request(0, `/v1/kv/${SHOP}/k`, replace).text).toBe("[52,13,52]");
+    linked.world.run(NOTICE_MS);
+    expect(linked.get(sides[1], "k").text).toBe("[52,13,52]");
+  });
+
+  test("refuses a cluster that names no version", () => {
+    const { linked, sides, linkOf } = linkedAs([], 2);
+    const { decode } = LINK_QUESTION;
+    using _ = spyOn(LINK_QUESTION, "decode").mockImplementation((bytes) => {
+      const question = decode(bytes);
+      if (question.ask.kind === "version") throw new DecodeError("Cannot read an unknown question");
+      return question;
+    });
+    for (const at of [0, 1]) linkOf(at, [1 - at]);
+    linked.world.run(NOTICE_MS);
+    expect(sides[0].request(0, "/v1/links").text).toMatch(/"refused".*version before 0\.14\.0/);
+  });
+
   test("keeps its version after a restart while the other cluster cannot be reached", () => {
-    const { linked, sides, isNewest, upgradeLast } = linkedAs([[0, 1]], 2);
+    const { linked, sides, hasRisen, upgradeLast } = linkedAs([[0, 1]], 2);
     upgradeLast();
     linked.cut();
     sides[0].crash(0);
     sides[0].restart(0);
     linked.world.run(NOTICE_MS);
-    expect(isNewest(sides[0])).toBe(true);
+    expect(hasRisen(sides[0])).toBe(true);
   });
 
-  test("at the newest version gets no link to an older cluster, even while it is empty", () => {
-    const { linkOf, sides, isNewest } = linkedAs([[0, 1]], 3);
-    expect(isNewest(sides[0])).toBe(true);
+  test("at the next version gets no link to an older cluster, even while it is empty", () => {
+    const { linkOf, sides, hasRisen } = linkedAs([[0, 1]], 3);
+    expect(hasRisen(sides[0])).toBe(true);
     expect(linkOf(1, [0, 2]).text).toContain("has an older cluster version");
   });
 });

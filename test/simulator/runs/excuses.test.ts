@@ -15,7 +15,7 @@
  *   sibling, and be absent for Redis if that is the newest.
  * - The key of a sole writer has siblings. One of its writes had an unknown outcome, two nodes were impaired, or the
  *   network had a fault. Or a blind put at a steady first replica has missed the value of another coordinator. Runs
- *   with an older member or fewer than three replicas are not judged.
+ *   with fewer than three replicas are not judged.
  * - A Redis set or hash lacks a member. Its bucket is ordinary by choice, and another command on its key ran at the
  *   same time, while the nodes disagreed about who is up. The return of a restarted node is no such case, unless a
  *   member has failed to confirm it.

@@ -363,11 +363,11 @@ function crossesALink(seed: number): void {
 function waitsForALinkedCluster(seed: number): void {
   const linked = new LinkedClusters(`touch/${seed}`);
   const [near, far] = linked.sides;
-  using older = spyOn(LINKED_VERSION, "decode").mockReturnValue(16);
+  using older = spyOn(LINKED_VERSION, "decode").mockReturnValue(17);
   const { text } = linked.patch(near, { links: [linked.linkTo(far)] });
   linked.world.run(5000);
   const told = text + near.request(0, "/v1/links").text;
-  check(told.includes("before 0.13.0"), `the link is not refused: ${told}`);
+  check(told.includes("before 0.14.0"), `the link is not refused: ${told}`);
   older.mockRestore();
   linked.link().put(near, "k", "v", { "X-TTL": "1h" });
   const touch = { method: "POST", headers: { "X-TTL": "9h" } };

@@ -4,7 +4,6 @@
  */
 import { decodeRecord } from "../../../src/causality/record.ts";
 import { PeerError } from "../../../src/cluster/peers/peer-messages.ts";
-import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import type { Scenes } from "../../planted/scenes.ts";
 import { ALL, DELETE, KEYED, Key, ONE, PATH, contextOf, dropAt, put, unless } from "./one-key.ts";
 
@@ -206,19 +205,6 @@ function touchedTwice(seed: number): string {
   return [{}, LWW, CACHE].map(wrongOf).join("");
 }
 
-function besideOlderMember(seed: number): string {
-  const ports = ({ name }) => ({
-    parameters: name === "n3" ? { announcedVersion: VERSIONS.min } : {},
-  });
-  const key = new Key(seed, { ports });
-  const calls = key.recordCalls();
-  missWhileCutOff(key, put("missed"));
-  key.ask(key.b, put("new"));
-  const isNew = ({ request, reply }) =>
-    request.offeredHlc > 0 || request.doubted?.length > 0 || reply.holdsUnseen;
-  return unless(calls.length > 0 && !calls.some(isNew), { news: calls.filter(isNew).length });
-}
-
 /** The first replica is cut off while another one coordinates a write. It notices nothing, and gets no hint. */
 function missWhileCutOff(key: Key, init): void {
   const { cluster, a, b, c } = key;
@@ -392,7 +378,6 @@ export const SECOND_OFFER_SCENARIOS: Readonly<Record<string, (seed: number) => s
   "a second coordinator asks a quorum for the first version": onlyQuorumKnows,
   "an offer from the future moves no clock": timeFromTheFuture,
   "a second touch does not extend a later write": touchedTwice,
-  "no offer is dated, and no value reported, beside an older member": besideOlderMember,
   "a blind put replaces the value that its coordinator has missed": afterShortCut({}),
   "an early response waits for the second round": afterShortCut({}, 20),
   "a second round needs no memory beside its write's": roundOfLargeRecord,

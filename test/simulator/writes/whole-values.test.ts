@@ -1,6 +1,5 @@
 /** No write turns a CRDT into a plain value unasked, and `replace` writes a whole value as one. Two clients use different nodes. */
 import { describe, expect, test } from "bun:test";
-import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { clientBeside } from "../../support/client-beside.ts";
 import { LinkedClusters } from "../../support/linked-clusters.ts";
@@ -336,51 +335,6 @@ test("of the replacements in two linked clusters, one wins as a whole", () => {
   expect(texts()[0]).toBe('{"at":[52,13],"roles":["guest","user"]}');
 });
 
-test("a link to an older cluster that did not respond at first withholds the newer form", () => {
-  const linked = new LinkedClusters("older link", ["eu", "us"], {}, 3, (name) =>
-    name.startsWith("us") ? { announcedVersion: VERSIONS.min } : {},
-  );
-  const [eu, us] = linked.sides as [SimCluster, SimCluster];
-  const replace = (key: string) =>
-    eu.request(0, `/v1/kv/shop/${key}`, { method: "PATCH", body: '{"replace":[2,1]}' }).text;
-  expect(replace("before")).toBe("[2,1]");
-  linked.put(eu, "plain", "1");
-  const heal = linked.cut();
-  expect(linked.patch(eu, { links: [linked.linkTo(us)], merge: true }).status).toBe(200);
-  expect(linked.patch(us, { links: [linked.linkTo(eu)] }).status).toBe(200);
-  heal();
-  linked.waitFor(us, ["up"]);
-  expect(replace("after")).toBe("[1,2]");
-  linked.world.run(15_000);
-  const read = (key: string, headers = {}) => linked.get(us, key, headers);
-  expect([read("plain").text, read("after").text]).toEqual(["1", "[1,2]"]);
-  expect(read("before", { "X-Consistency": "EACH_QUORUM" }).text).toContain("finish the upgrade");
-  expect(read("before").status).toBe(404);
-});
-
-test("until an upgrade has finished, no record gets a form that 0.13.0 cannot read", () => {
-  const ports = ({ name }) => ({
-    parameters: name === "n3" ? { announcedVersion: VERSIONS.min } : {},
-  });
-  const { cluster, patch } = shop({}, new SimCluster("older", { nodes: 3, ports }).form());
-  const exportOf = (of: SimCluster) => JSON.parse(of.request(0, "/v1/export/b").text);
-  expect(patch(0, { replace: [2, 1, 2] }).text).toBe("[1,2]");
-  const upgraded = shop();
-  upgraded.patch(0, { replace: [2, 1, 2] });
-  const line = exportOf(upgraded.cluster);
-  for (const query of ["", "?mode=write"]) {
-    const { errors } = JSON.parse(post(cluster, 0, `/v1/import/b${query}`, line).text);
-    expect(errors).toMatchObject([{ code: "not-implemented" }]);
-  }
-  const restore = `/v1/restore/b?from=1&until=${Math.floor(cluster.machines[0].clock.wallMs())}`;
-  const headers = { "Content-Type": "application/octet-stream" };
-  const body = `${JSON.stringify(line)}\n`;
-  expect(cluster.request(0, restore, { method: "POST", headers, body }).text).toContain(
-    "until the upgrade has finished",
-  );
-  expect([exportOf(cluster).record.v, line.record.v]).toEqual([1, 2]);
-});
-
 test("the export of the longest list can be imported", () => {
   const { cluster, patch } = shop({}, new SimCluster("long", { nodes: 1 }).form());
   const scores = Array.from({ length: 10_000 }, (_, at) => at % 7);
@@ -425,16 +379,6 @@ describe("the TTL never, in a bucket with a ttl", () => {
     expect(expiryAt(cluster)).toBeNull();
     remove(cluster, away, "k");
     patch(away, { replace: 1 }, NEVER);
-    expect(expiryAt(cluster)).toBeNull();
-  });
-
-  test("reaches coordinators of the previous release", () => {
-    const ports = () => ({ parameters: { announcedVersion: VERSIONS.min } });
-    const { cluster, away } = shop(
-      { ttl: 60 },
-      new SimCluster("older", { nodes: 4, ports }).form(),
-    );
-    expect(put(cluster, away, "k", "1", NEVER).status).toBe(204);
     expect(expiryAt(cluster)).toBeNull();
   });
 });

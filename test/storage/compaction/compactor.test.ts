@@ -9,7 +9,7 @@ import { type StoreOptions, WriteBatch } from "../../../src/storage/store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 import { type OpenStore, openStore, SMALL_OPTIONS } from "../../harness/parts/open-store.ts";
 import { TickingClock } from "../../harness/fakes/ticking-clock.ts";
-import { storeAsFirstVersion } from "../table/first-version.ts";
+import { storeAsVersion } from "../table/earlier-versions.ts";
 import { anUpgradeKeepsDeletions } from "./upgrade.scenes.ts";
 
 const OPTIONS: StoreOptions = {
@@ -180,7 +180,7 @@ test("tables of version 1 are upgraded at the rate of the scrub", async () => {
   await scene.store.flush();
   await scene.idle(100);
   await scene.opened.close();
-  storeAsFirstVersion(scene.disk, scene.opened.directory.identity);
+  storeAsVersion(1, scene.disk, scene.opened.directory.identity);
   expect(scene.tables.every(({ version }) => version === 1)).toBe(true);
   const before = oldBytes();
   await scene.open({ scrubBytesPerSecond: 1000 });

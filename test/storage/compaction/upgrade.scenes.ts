@@ -4,7 +4,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { loadManifest } from "../../../src/storage/levels/manifest.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 import { AgedStore } from "../../support/aged-store.ts";
-import { storeAsFirstVersion } from "../table/first-version.ts";
+import { storeAsVersion } from "../table/earlier-versions.ts";
 
 const OPTIONS = { tableBytes: 4096, levelBaseBytes: 16_384, level0Trigger: 1 };
 
@@ -21,7 +21,7 @@ export function anUpgradeKeepsDeletions(seed: number): void {
     middle.some(({ deletionCount }) => deletionCount > 0),
     "a middle level has the deletion",
   );
-  aged.restart({}, () => storeAsFirstVersion(aged.disk, aged.opened.directory.identity));
+  aged.restart({}, () => storeAsVersion(1, aged.disk, aged.opened.directory.identity));
   aged.world.run(600_000);
   same(
     levels()

@@ -10,6 +10,7 @@ import type { StoreOptions } from "../../../src/storage/store.ts";
 import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 import { type OpenStore, SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
+import { storeAsVersion } from "../table/earlier-versions.ts";
 
 const INTERVAL_MS = 3_600_000;
 const ROUND_MS = 0.75 * INTERVAL_MS;
@@ -145,8 +146,11 @@ test("a scrub on request reads every table and tells how far it is", async () =>
 
 test("the rate is kept", async () => {
   // Each table has a burst of its own, so the bound depends on the sections of these tiny ones.
-  const options = { ...OPTIONS, scrubBytesPerSecond: 1000, writesPrefixFilters: () => false };
-  const { clock, opened } = await filled(options);
+  const options = { ...OPTIONS, scrubBytesPerSecond: 1000 };
+  const { disk, clock, opened: written } = await filled();
+  await written.close();
+  storeAsVersion(2, disk, written.directory.identity);
+  const opened = await open(disk, clock, options);
   const bytes = opened.store.scrubProgress.bytes;
   const startMs = clock.wallMs();
   let isDone = false;

@@ -20,7 +20,7 @@ import type { Compression } from "../../../src/storage/table/compression.ts";
 import { type ReadMode, Table } from "../../../src/storage/table/table.ts";
 import type { TableMetadata } from "../../../src/storage/table/table-metadata.ts";
 import { TableWriter, type TableWriterOptions } from "../../../src/storage/table/table-writer.ts";
-import { asFirstVersion } from "./first-version.ts";
+import { asVersion } from "./earlier-versions.ts";
 
 export interface Entry {
   readonly key: Uint8Array;
@@ -79,11 +79,11 @@ export function writeTable(
   disk: Disk,
   id: number,
   entries: readonly Entry[],
-  { version, ...options }: Partial<TableWriterOptions> & { readonly version?: number } = {},
+  { version, ...options }: Partial<TableWriterOptions> & { readonly version?: 1 | 2 } = {},
 ): TableMetadata {
   const writer = new TableWriter(disk, id, options);
   for (const entry of entries) addEntry(writer, entry);
-  return version === 1 ? asFirstVersion(disk, writer.finish()) : writer.finish();
+  return version === undefined ? writer.finish() : asVersion(version, disk, writer.finish());
 }
 
 export function addEntry(writer: TableWriter, entry: Entry): void {

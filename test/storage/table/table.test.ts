@@ -102,7 +102,8 @@ describe("a table gives back what was written", () => {
     const checksums = [1, 1, 2].map((id) => writeTable(new SimDisk(), id, entries).checksum);
     expect(checksums[0]).toBe(checksums[1]!);
     expect(checksums[0]).not.toBe(checksums[2]!);
-    expect(checksums[0]).toBe(GOLDEN_CHECKSUM_2);
+    expect(checksums[0]).toBe(GOLDEN_CHECKSUM_3);
+    expect(writeTable(new SimDisk(), 1, entries, { version: 2 }).checksum).toBe(GOLDEN_CHECKSUM_2);
     expect(writeTable(new SimDisk(), 1, entries, { version: 1 }).checksum).toBe(GOLDEN_CHECKSUM);
   });
 
@@ -134,8 +135,9 @@ describe("a table gives back what was written", () => {
 
 /** Taken from the first release of format version 1; a change of it is a change of the format. */
 const GOLDEN_CHECKSUM = 2_824_810_146;
-/** The same for version 2. */
+/** The same for versions 2 and 3. */
 const GOLDEN_CHECKSUM_2 = 3_248_598_669;
+const GOLDEN_CHECKSUM_3 = 1_060_569_006;
 
 describe("TableWriter", () => {
   test("the name appears after the sync of the file, and the directory is synced last", () => {

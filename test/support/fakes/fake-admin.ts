@@ -107,7 +107,7 @@ export class FakeAdmin implements AdminApi {
   }
 
   version(): ReturnType<ReportApi["version"]> {
-    return { current: "0.14.0", newest: "0.14.0", heldBackBy: [] };
+    return { current: "0.14.0", target: "0.14.0", heldBackBy: [] };
   }
 
   compactRing(): ReturnType<ReportApi["compactRing"]> {

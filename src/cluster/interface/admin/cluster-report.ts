@@ -31,7 +31,6 @@ import { SURVEY_REQUESTS_MAX, type SurveyTarget } from "./node-survey.ts";
 import { PacedSurvey } from "./paced-survey.ts";
 import type { Strain } from "./strain.ts";
 import type { StatusReply } from "../../peers/peer-messages.ts";
-import { VERSIONS } from "../../peers/peer-protocol.ts";
 import { survey } from "../../peers/topics.ts";
 import { Imbalance } from "../../local/node/large-partitions.ts";
 import type { LargeGroup, VersionState } from "../../../administration/findings.ts";
@@ -139,7 +138,7 @@ export class ClusterReport {
     const { clusterVersion, view } = this.#node;
     return {
       current: releaseOf(clusterVersion.current),
-      newest: releaseOf(VERSIONS.max),
+      target: releaseOf(clusterVersion.target),
       heldBackBy: clusterVersion.heldBackBy.map((member) => view.nameOf(member)),
     };
   }

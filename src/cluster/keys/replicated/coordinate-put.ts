@@ -278,8 +278,6 @@ class LocalWrite implements Decision, Waiter<void> {
     // and a replacement of a CRDT would win against this one.
     if (request.kind !== "delete" && request.condition.kind !== "command")
       followFastestClock(this.#node, place.bucket, this.#nowMs);
-    if (request.kind === "patch")
-      plan.hasOlderReaders = !this.#node.clusterVersion.isNewestFor(place.bucket);
     try {
       return data.replica.mint(place, request, this.#nowMs, plan);
     } catch (thrown) {
@@ -290,13 +288,7 @@ class LocalWrite implements Decision, Waiter<void> {
 
   #secondOffer(): SecondOffer {
     const { offeredHlc, doubted } = this.#write;
-    return { offeredHlc, doubted, dropsEarlier: this.#mayDropEarlier() };
-  }
-
-  /** An older cluster would not merge the list of duplicates that the value then gets. */
-  #mayDropEarlier(): boolean {
-    const write = this.#write;
-    return replacesBlindly(write) && this.#node.clusterVersion.isNewestFor(write.place.bucket);
+    return { offeredHlc, doubted, dropsEarlier: replacesBlindly(this.#write) };
   }
 
   /** A write that has changed nothing responds when the state that it has read is durable. */
@@ -320,7 +312,8 @@ class LocalWrite implements Decision, Waiter<void> {
   }
 
   #secondRound(outcome: MintOutcome, plan: ReplicationPlan): PendingWrite | undefined {
-    if (!plan.hasMissedValue || !hasVersion(outcome) || !this.#mayDropEarlier()) return undefined;
+    if (!plan.hasMissedValue || !hasVersion(outcome) || !replacesBlindly(this.#write))
+      return undefined;
     return secondRoundOf(this.#write, outcome.record, plan.attempt.writeId, this.#node.id);
   }
 

@@ -50,7 +50,6 @@ export class ReplicationPlan implements MintPlan {
   readonly shared: SharedBatch | undefined;
   readAgeMs = 0;
   attempt: Attempt = ONLY_ATTEMPT;
-  hasOlderReaders = false;
   secondOffer: SecondOffer | undefined = undefined;
   /** A replica has reported an earlier value that the write has not seen. */
   hasMissedValue = false;

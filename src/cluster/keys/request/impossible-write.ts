@@ -41,7 +41,7 @@ export function refuseImpossibleWrite(
       "bad-ttl",
       "Cannot store the value: its expiry is not before the year 10000",
     );
-  // Nodes of protocol version 16 would give such a key the bucket's TTL.
+  // Only `replace` can make a key permanent: any other change keeps the expiry of the parts that it leaves.
   if (method === "patch" && isNever(expiry) && !isReplacement(value))
     throw new HutchError(
       "bad-ttl",

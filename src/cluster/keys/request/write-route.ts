@@ -162,8 +162,7 @@ export abstract class WriteRoute implements Waiter<CoordinatedWrite> {
   /** The leader of a strong key recognises a repeat by its `Idempotency-Key`. */
   #dateFirstOffer(): void {
     const { node, write } = this;
-    if (write.offeredHlc !== 0 || write.mayBeStored === true || !node.clusterVersion.isNewest)
-      return;
+    if (write.offeredHlc !== 0 || write.mayBeStored === true) return;
     if (!mayBeMintedTwice(write.request) || isStrongWrite(write.request)) return;
     const nowMs = node.nowMs();
     // The writer's previous write must not look like a later one.

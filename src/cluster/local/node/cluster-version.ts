@@ -4,21 +4,21 @@
  * Apart from the handshake, nothing else compares the versions of peers.
  *
  * Invariants:
- * - A node raises the version only when it has seen every member on the newest one, or has met a node that has.
+ * - A node raises the version only when it has seen every member support it, or has met a node that has.
  * - It records that on disk first, and the version never falls. From then on the node refuses links of the previous
  *   release, and that release refuses its data directory.
+ * - A gate names the version that adds its feature, so a later release does not switch that feature off.
  *
- * A new cluster begins at the newest version unless a founding member is older (`formation.ts`), and a single node
+ * A new cluster begins at the highest version that all founding members support (`formation.ts`), and a single node
  * raises it at its start. The nodes raise it at different moments, so one that has not may receive the new
  * forms already.
  */
 import { assert } from "../../../base/assert.ts";
-import { HutchError } from "../../../base/errors.ts";
 import { type NodeId, announcedIn } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Logger } from "../../../ports/logger.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
-import { VERSIONS } from "../../peers/peer-protocol.ts";
+import type { VERSIONS } from "../../peers/peer-protocol.ts";
 import type { Bucket } from "../buckets/bucket-properties.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { NodeDirectory } from "./node-config.ts";
@@ -27,7 +27,7 @@ import type { NodeParameters } from "./node-parameters.ts";
 
 const WATCH_EVERY_MS = 2000;
 /** Operators know a version by the release that has introduced it. */
-const RELEASES: Readonly<Record<number, string>> = { 17: "0.13.0", 18: "0.14.0" };
+export const RELEASES: Readonly<Record<number, string>> = { 18: "0.14.0" };
 
 export function releaseOf(version: number): string {
   const release = RELEASES[version];
@@ -35,10 +35,8 @@ export function releaseOf(version: number): string {
   return release;
 }
 
-/** For the store, which opens before the node has its parts. */
-export function isNewestIn({ peerVersionMin }: NodeDirectory["identity"]): boolean {
-  return peerVersionMin >= VERSIONS.max;
-}
+/** A version that a supported peer may lack. When `VERSIONS.min` reaches it, the type checker finds its gates. */
+export type GatedVersion = Exclude<typeof VERSIONS.max, typeof VERSIONS.min>;
 
 interface NodeParts {
   readonly ports: { readonly directory: NodeDirectory };
@@ -52,8 +50,8 @@ interface NodeParts {
 
 /** The other clusters that hold a bucket (`links/links.ts`). */
 export interface LinkedVersions {
-  /** True if each has said that it uses the newest version, and so do the clusters beyond it. */
-  areNewest(bucket: Bucket): boolean;
+  /** True if each has said that it has reached the version, and so have the clusters beyond it. */
+  haveReached(version: number, bucket: Bucket): boolean;
 }
 
 export class ClusterVersion {
@@ -68,67 +66,59 @@ export class ClusterVersion {
   }
 
   get current(): number {
-    return Math.max(VERSIONS.min, this.#node.ports.directory.identity.peerVersionMin);
-  }
-
-  /** Whether this node may send the messages of its release, and store its formats. */
-  get isNewest(): boolean {
-    return isNewestIn(this.#node.ports.directory.identity);
-  }
-
-  /** The same for the records of a bucket, which also reach its linked clusters. */
-  isNewestFor(bucket: Bucket): boolean {
-    if (!this.isNewest) return false;
-    return bucket.properties.links.length === 0 || this.linked?.areNewest(bucket) === true;
+    return this.#node.ports.directory.identity.peerVersionMin;
   }
 
   /**
-   * @param what the requested action, for the message: "make the bucket strong"
-   * @param bucket if the action stores records that linked clusters have to read
-   * @throws HutchError `not-implemented`
+   * The gate of a feature: whether this node may send the messages that `version` adds, and store its formats.
+   *
+   * @param bucket if the feature changes records, which also reach the linked clusters of their bucket
    */
-  expectNewest(what: string, bucket?: Bucket): void {
-    if (bucket === undefined ? this.isNewest : this.isNewestFor(bucket)) return;
-    const remedy = this.isNewest
-      ? "upgrade all clusters that are linked to the bucket, and let them reach each other"
-      : "upgrade or remove the members that `hutch status` names";
-    throw new HutchError(
-      "not-implemented",
-      `Cannot ${what} until the upgrade has finished; ${remedy}`,
-    );
+  hasReached(version: GatedVersion, bucket?: Bucket): boolean {
+    if (this.current < version) return false;
+    if (bucket === undefined || bucket.properties.links.length === 0) return true;
+    return this.linked?.haveReached(version, bucket) === true;
+  }
+
+  /** The version to which the cluster rises when all members run this release. */
+  get target(): number {
+    return this.#node.parameters.announcedVersion;
   }
 
   /** The members that keep the version from rising, as far as this node knows. */
   get heldBackBy(): readonly NodeId[] {
-    return this.isNewest ? [] : this.#node.view.others.filter((id) => !this.#isUpgraded(id));
+    return this.#hasRisen ? [] : this.#node.view.others.filter((id) => !this.#isUpgraded(id));
+  }
+
+  get #hasRisen(): boolean {
+    return this.current >= this.target;
   }
 
   /** Repeats until the version has risen, because a handshake and a disk that recovers change no view. */
   #watch(): void {
     this.#raiseIfPossible();
-    if (!this.isNewest) this.#node.clock.after(WATCH_EVERY_MS, () => this.#watch());
+    if (!this.#hasRisen) this.#node.clock.after(WATCH_EVERY_MS, () => this.#watch());
   }
 
   #raiseIfPossible(): void {
-    if (this.isNewest || !this.#mayRise()) return;
+    if (this.#hasRisen || !this.#mayRise()) return;
     const { ports, logger, events } = this.#node;
-    ports.directory.refusePeersBefore(VERSIONS.max);
-    if (!this.isNewest) return;
-    logger.info("cluster_version_raised", { version: releaseOf(VERSIONS.max) });
+    ports.directory.refusePeersBefore(this.target);
+    if (!this.#hasRisen) return;
+    logger.info("cluster_version_raised", { version: releaseOf(this.target) });
     events.versionRaised.tell();
   }
 
   #mayRise(): boolean {
-    const { parameters, peers, view } = this.#node;
-    if (parameters.announcedVersion < VERSIONS.max) return false;
+    const { peers, view } = this.#node;
     const hasRisen = (member: NodeId): boolean =>
-      (peers.versionsOf(member)?.min ?? 0) >= VERSIONS.max;
+      (peers.versionsOf(member)?.min ?? 0) >= this.target;
     return view.others.every((member) => this.#isUpgraded(member)) || view.others.some(hasRisen);
   }
 
   /** The version of a member that has been down since all others started is not known. */
   #isUpgraded(member: NodeId): boolean {
     const record = this.#node.view.members.get(member)?.record;
-    return ((record && announcedIn(record)) ?? 0) >= VERSIONS.max;
+    return ((record && announcedIn(record)) ?? 0) >= this.target;
   }
 }

@@ -69,8 +69,8 @@ export const NODE_PARAMETERS = {
   pointPageBytes: 2 * 1024 * 1024,
   /** A message of the check of a link ends with the state that reaches this size. */
   linkBatchBytes: 4 * 1024 * 1024,
-  /** The protocol version that gossip announces. An older one holds the cluster version back. */
-  announcedVersion: VERSIONS.max,
+  /** The highest protocol version that this node announces. A lower one holds the cluster version back. */
+  announcedVersion: Number(VERSIONS.max),
 };
 
 export type NodeParameters = Readonly<typeof NODE_PARAMETERS>;

@@ -124,7 +124,7 @@ class Merge implements Decision {
       isVerified,
       source,
       tally: this.#tally,
-      observer: purpose === "write" && node.clusterVersion.isNewest ? this : undefined,
+      observer: purpose === "write" ? this : undefined,
     };
     return node.data.replica.merge(place, incoming, options, batches.before(place, record.length));
   }

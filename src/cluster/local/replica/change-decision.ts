@@ -25,8 +25,6 @@ import { STALE_READ_MS } from "./command-write.ts";
 import type { WriteDecision, WriteSetting } from "./write-decision.ts";
 
 export interface UpdateSetting extends WriteSetting {
-  /** A node of the previous release may get the record, in this cluster or in a linked one. */
-  readonly hasOlderReaders?: boolean;
   /** How long ago the read for its condition began. */
   readonly readAgeMs?: number;
 }
@@ -82,7 +80,6 @@ function changed(before: Record, request: WriteRequest, setting: UpdateSetting):
     newKeyExpiresAtMs: properties.ttl === 0 ? 0 : nowMs + properties.ttl * 1000,
     extendedToMs: extendedTo(request.expiry, nowMs),
     neverExpires: isNever(request.expiry),
-    form: setting.hasOlderReaders === true ? "fieldwise" : "whole",
     bytesMax: properties.valueBytesMax,
     rank: rankOf(setting),
   });

@@ -94,7 +94,6 @@ export interface MintPlan extends WritePlan {
   /** How long ago the quorum read before the write began. */
   readonly readAgeMs?: number;
   readonly attempt?: Attempt;
-  readonly hasOlderReaders?: boolean;
   readonly secondOffer?: SecondOffer | undefined;
   /** The write has a condition, which the other replicas check too (`rival-writes.ts`). */
   readonly isConditional?: boolean;
@@ -300,7 +299,7 @@ export class Replica {
     nowMs: number,
     plan: MintPlan,
   ): UpdateSetting {
-    const { actor = this.name.actor, attempt = ONLY_ATTEMPT, hasOlderReaders = false } = plan;
+    const { actor = this.name.actor, attempt = ONLY_ATTEMPT } = plan;
     const held = entryOf(before, actor)?.counterMax ?? 0;
     const claimed = context === undefined ? 0 : counterOf(context, actor);
     const counter = this.clock.tick(nowMs, Math.max(held, claimed));
@@ -320,7 +319,6 @@ export class Replica {
       settledHlc,
       holder,
       attempt,
-      hasOlderReaders,
     };
     const offer = plan.secondOffer;
     return offer === undefined ? setting : { ...setting, hlc: offer.offeredHlc + 1 };

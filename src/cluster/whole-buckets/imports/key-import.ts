@@ -45,7 +45,6 @@ export class KeyImport {
     counts?: RestoreCounts,
   ): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
-    this.#restore.expectReadable(bucket, exported);
     await this.#expectQuota(bucket, key, exported);
     const { kind, properties } = this.#node.buckets.served(bucket);
     expectWritable(properties);
@@ -92,7 +91,6 @@ export class KeyImport {
     counts?: RestoreCounts,
   ): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
-    this.#restore.expectReadable(bucket, exported);
     expectWritable(this.#node.buckets.served(bucket).properties);
     await this.#expectQuota(bucket, key, exported);
     return this.#write(bucket, key, exported, "overwrite", counts);

@@ -135,7 +135,6 @@ export class KeyRestore {
     const saved = new SavedState(record, request.mode === "exact" ? 0 : this.#node.nowMs());
     const { kind } = this.#node.buckets.served(bucket);
     refuseUnfit(this.#node.buckets.served(bucket), saved.record);
-    this.expectReadable(bucket, saved.record);
     const span = this.#clamped(request);
     if (!request.isDryRun) await this.#begin(bucket);
     const plan = await this.#plan(bucket, key, saved.record, request.mode, span);
@@ -155,16 +154,6 @@ export class KeyRestore {
       this.#node.tick(),
     );
     return (await this.#write(bucket, key, state, kind.name)) ? plan.outcome : "newer";
-  }
-
-  /** Throws `not-implemented` for a state that a node of the previous release would get, and cannot read. */
-  expectReadable(bucketName: string, record: Record): void {
-    const bucket = this.#node.buckets.served(bucketName);
-    if (bucket.kind.mergesVersions && winnerOf(record) !== undefined)
-      this.#node.clusterVersion.expectNewest(
-        'store a key that "replace" has written in an upgraded cluster',
-        bucket,
-      );
   }
 
   async #upload(

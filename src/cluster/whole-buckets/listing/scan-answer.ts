@@ -31,7 +31,7 @@ import { LiveScan, SCANNED_KEYS_MAX } from "./live-scan.ts";
 import { ScanMemory } from "./scan-memory.ts";
 
 type NodeParts = NodeWith<
-  "identity" | "clock" | "store" | "work" | "view" | "buckets" | "data" | "ports" | "clusterVersion"
+  "identity" | "clock" | "store" | "work" | "view" | "buckets" | "data" | "ports"
 >;
 
 /** The limits of a page, whatever the request says. A single entry may exceed the byte limit. */
@@ -81,8 +81,7 @@ export class ScanAnswers {
         scan = this.kept.take(reader, message.isReverse ? message.upper : message.lower);
       scan ??= this.#open(message, partitions);
       await page.fill(scan);
-      if (scan instanceof BucketScan && this.#node.clusterVersion.isNewest)
-        soughtCount = scan.soughtCount;
+      if (scan instanceof BucketScan) soughtCount = scan.soughtCount;
       if (
         reader !== "" &&
         page.isLikelyContinued &&

@@ -8,7 +8,6 @@
  *
  * A node may report an old count, so each size has an age: that of the oldest count in it.
  */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { BucketSize } from "../../../administration/reports.ts";
@@ -153,7 +152,7 @@ export class BucketSizes implements Mechanism {
     if (!view.isServing(node)) return undefined;
     if (node === id) return this.#local.sharesOf(names);
     if (!canReach(this.#node, node)) return undefined;
-    const body = SIZES_QUESTION.encode({ names, padding: EMPTY_BYTES });
+    const body = SIZES_QUESTION.encode({ names });
     return hear(
       cluster.relay,
       node,

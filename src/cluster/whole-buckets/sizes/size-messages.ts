@@ -4,7 +4,6 @@ import {
   type ValueOf,
   list,
   message,
-  rest,
   struct,
   text,
   varint,
@@ -38,8 +37,7 @@ export function failedNames(names: readonly string[], shares: readonly Share[]):
   return new Set(shares.flatMap(({ bucket, keys }) => (bucket === "" ? (names[keys] ?? []) : [])));
 }
 
-/** 0.13.0 pads its question to a member whose version it does not know yet. */
-const question = struct({ names: list(bucket, SIZED_BUCKETS_MAX), padding: rest });
+const question = struct({ names: list(bucket, SIZED_BUCKETS_MAX) });
 export const SIZES_QUESTION: Message<ValueOf<typeof question>> = message(question);
 /** A bucket that the node has not counted yet is left out. */
 export const SIZES_ANSWER: Message<readonly Share[]> = message(list(share, SIZED_BUCKETS_MAX));

@@ -30,7 +30,6 @@ import { Marker } from "./marker.ts";
 export type NodeParts = NodeWith<
   | "id"
   | "identity"
-  | "clusterVersion"
   | "config"
   | "parameters"
   | "clock"
@@ -121,10 +120,9 @@ export class WatchedNodes {
     return new Marker(this.nowMs - this.node.config.driftMaxMs, new Map());
   }
 
-  /** For a client. It may resume on a node of the previous release, which refuses a marker with a tag. */
+  /** For a client, which may resume in another cluster. */
   textOf({ ms, exceptions }: Marker): string {
-    const cluster = this.node.clusterVersion.isNewest ? this.clusterTag : "";
-    return new Marker(ms, exceptions, cluster).toString();
+    return new Marker(ms, exceptions, this.clusterTag).toString();
   }
 
   /** Tombstones older than this may be garbage-collected. */

@@ -1,7 +1,6 @@
 /** Since when somebody can be told, and what. */
 import { expect, test } from "bun:test";
 import { EMPTY_BYTES } from "../../../../src/base/bytes.ts";
-import { VERSIONS } from "../../../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { listen } from "../../../support/listen.ts";
 import { Reader } from "./watch.scenes.ts";
@@ -100,19 +99,4 @@ test("a marker of another cluster is too old, and a bare time is not", () => {
   for (const id of [own, time, withException, `${withException}@${tag}`])
     expect(statusesOf(id)).toEqual([200, 200, 200]);
   expect(markerAt(next, 2, time)).toEndWith(`@${tag}`);
-});
-
-test("markers name their cluster only once the cluster version has risen", () => {
-  let older = "n3";
-  const ports = ({ name }) => ({
-    parameters: name === older ? { announcedVersion: VERSIONS.min } : {},
-  });
-  const cluster = new SimCluster("upgraded", { nodes: 3, ports }).form();
-  const marker = markerAt(cluster, 0);
-  expect(marker).toMatch(/^\d+$/);
-  cluster.crash(2);
-  older = "";
-  cluster.restart(2);
-  cluster.world.run(20_000);
-  expect(markerAt(cluster, 2, marker)).toMatch(/^\d+@\w+$/);
 });
