@@ -70,6 +70,7 @@ async function writeReplacements(ask: Ask, bucket: string): Promise<void> {
   await patch("counter", { increment: 3 });
   await patch("counter", { replace: 40 });
   await patch("set", { replace: [52, 13] });
+  await patch("list", { replace: [52, 13, 52] });
   await ask(`PUT /v1/kv/${bucket}/map`, { body: "plain" });
   await patch("map", { replace: { old: 1, tags: ["a", "b"] } });
   const nested = { address: { town: "Oslo" }, lines: [{ item: "tea" }] };

@@ -23,7 +23,7 @@ const releases = RELEASES.filter((release) => existsSync(join(release, "operatio
 );
 
 /** The releases that store a deletion by prefix as one that can wait for a member. */
-const WITH_WAITING_JOBS = ["5e5bf1c"];
+const WITH_WAITING_JOBS = ["5e5bf1c", "04587a6"];
 
 describe.each(releases)("release $name", ({ release }) => {
   const canWait = WITH_WAITING_JOBS.includes(basename(release));
