@@ -54,6 +54,47 @@ describe("PATCH", () => {
     );
   });
 
+  describe.each(["merged", "cached", "strict"])(
+    "with the context of an HTTP 404 in %s",
+    (bucket) => {
+      const missOf = async (path: string) => ({
+        "X-Causal-Context": contextOf(await call("GET", path)),
+      });
+
+      test.each(["new", "deleted"])("replace creates a %s key once", async (state) => {
+        const path = fresh(bucket);
+        if (state === "deleted") {
+          await patch(path, { increment: { tea: 5 } });
+          await call("DELETE", path);
+        }
+        const headers = { ...(await missOf(path)), "If-None-Match": "*" };
+        expect(said(await patch(path, { replace: { tea: 1 } }, headers))).toBe('200 {"tea":1}');
+        expect((await patch(path, { replace: { tea: 2 } }, headers)).status).toBe(412);
+        expect(said(await call("GET", path))).toBe('200 {"tea":1}');
+      });
+
+      test("If-Match alone decides what a change removes", async () => {
+        const path = fresh(bucket);
+        const headers = { ...(await missOf(path)), "If-Match": "*" };
+        await patch(path, { add: ["a", "b"] });
+        expect(said(await patch(path, { remove: ["a"] }, headers))).toBe('200 ["b"]');
+        expect(said(await patch(path, { replace: ["c"] }, headers))).toBe('200 ["c"]');
+      });
+    },
+  );
+
+  test("replace refuses a context that no condition overrides", async () => {
+    const path = fresh();
+    const miss = await call("GET", path);
+    const hit = await patch(path, { increment: 1 });
+    for (const answer of [miss, hit]) {
+      const headers = { "X-Causal-Context": contextOf(answer) };
+      expect((await patch(path, { replace: 7 }, headers)).text).toContain(
+        "takes no causal context",
+      );
+    }
+  });
+
   test.each([
     ["a count", [{ increment: 1 }, { increment: -3 }], "-2"],
     [

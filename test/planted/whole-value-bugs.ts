@@ -39,6 +39,12 @@ export const WHOLE_VALUE_BUGS: readonly PlantedBug[] = [
     ["causality/replace-parts", "isSet(texts) ? texts : [LIST_MARK, ...texts]", "texts"],
   ),
   bugOfTest(
+    "replace-refuses-miss",
+    "A replacement with `If-None-Match: *` is refused for the context of its HTTP 404.",
+    [TESTS, "takes the context of an HTTP 404"],
+    ["cluster/local/replica/change-decision", "isOverridden(context, request) ?", "false ?"],
+  ),
+  bugOfTest(
     "replace-leaves-no-memo",
     "A concurrent increment brings back the amount that a replacement has removed.",
     [TESTS, "a concurrent increment is added to the new amount"],

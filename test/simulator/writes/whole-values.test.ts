@@ -33,6 +33,21 @@ function shop(properties: object = {}, cluster = new SimCluster("whole", { nodes
 
 const failure = (call: Promise<unknown>) => call.then(() => "no failure").catch((error) => error);
 
+test.each(PATCHABLE)(
+  "a creating replace takes the context of an HTTP 404 (%s)",
+  (_, properties) => {
+    const { cluster, owners, away, patch } = shop(properties);
+    for (const state of ["new", "deleted"]) {
+      const context = get(cluster, away, "k").headers.get("X-Causal-Context");
+      const headers = { "X-Causal-Context": context, "If-None-Match": "*" };
+      expect(patch(away, { replace: { [state]: 1 } }, headers).status).toBe(200);
+      expect(patch(owners.at(-1), { replace: { late: 1 } }, headers).status).toBe(412);
+      expect(get(cluster, away, "k").text).toBe(`{"${state}":1}`);
+      remove(cluster, away, "k");
+    }
+  },
+);
+
 describe.each(Object.entries(ORDINARY))("a plain write over a CRDT (%s)", (_, properties) => {
   test("is refused through every interface, and the CRDT stays", () => {
     const { cluster, away, ann, bob, run } = shop(properties);

@@ -4,6 +4,7 @@
  */
 import { HutchError } from "../../../base/errors.ts";
 import { boundEntries } from "../../../causality/bound-entries.ts";
+import type { CausalContext } from "../../../causality/causal-context.ts";
 import { type Change, decodeChange } from "../../../causality/change.ts";
 import { WRITE_AS_CRDT, changeParts, wrongType } from "../../../causality/change-parts.ts";
 import { withListKept } from "../../../causality/duplicates.ts";
@@ -22,7 +23,7 @@ import {
 } from "../../../quorum/operation.ts";
 import { sizeRemedy } from "../../../quorum/whole-value.ts";
 import { STALE_READ_MS } from "./command-write.ts";
-import type { WriteDecision, WriteSetting } from "./write-decision.ts";
+import { type WriteDecision, type WriteSetting, yieldsToCondition } from "./write-decision.ts";
 
 export interface UpdateSetting extends WriteSetting {
   /** How long ago the read for its condition began. */
@@ -76,6 +77,7 @@ function changed(before: Record, request: WriteRequest, setting: UpdateSetting):
     );
   const updated = applied(before, decodeChange(request.value), {
     ...setting,
+    context: context && isOverridden(context, request) ? undefined : context,
     hlc: Math.max(counter, maxHlc(before) + 1, (context?.hlc ?? 0) + 1),
     newKeyExpiresAtMs: properties.ttl === 0 ? 0 : nowMs + properties.ttl * 1000,
     extendedToMs: extendedTo(request.expiry, nowMs),
@@ -94,6 +96,13 @@ function changed(before: Record, request: WriteRequest, setting: UpdateSetting):
     conflictDropped: 0,
     isUnread: false,
   };
+}
+
+/** `If-None-Match: *` has found no value, so it overrides the context of a tombstone too. */
+function isOverridden(context: CausalContext, request: WriteRequest): boolean {
+  const { condition } = request;
+  const isCreation = condition.kind === "if-none-match" && condition.etags === "*";
+  return isCreation || yieldsToCondition(context, request);
 }
 
 function applied(before: Record, change: Change, setting: ReplaceSetting): Record {

@@ -172,7 +172,10 @@ function supersededBy(
 }
 
 /** The context of a miss names no version, so beside a condition that holds, it would only make a sibling. */
-function yieldsToCondition({ entries, dots }: CausalContext, { condition }: WriteRequest): boolean {
+export function yieldsToCondition(
+  { entries, dots }: CausalContext,
+  { condition }: WriteRequest,
+): boolean {
   return condition.kind !== "none" && entries.length === 0 && dots.length === 0;
 }
 
