@@ -2297,6 +2297,8 @@ class KeyWrites {
     const isRepeatable = !isOutgoing(body) || body.isRepeatable;
     if ((isCache || chain.wasAbsent) && isRepeatable && refusal.context === "")
       return { "X-Causal-Context": "", "If-None-Match": "*" };
+    if (isCache && chain.wasAbsent && isRepeatable)
+      return { "X-Causal-Context": "" };
     throw new RequestError(refusal.code, `Cannot write "${key}": it has changed since this handle read it; read it again, or pass context: "" to ` + "write it regardless", { ...refusal, cause: refusal });
   }
   #requestOf(key, options, idempotencyKey, context, body) {

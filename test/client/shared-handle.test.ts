@@ -68,12 +68,26 @@ describe.each(["ordinary", "strong", "cache"])("in the bucket %s", (name) => {
     expect(await outcomeOf(key, calls)).toEqual(conflict("a", "b"));
   });
 
-  test.each(Object.keys(MISSES))("two servers that miss by %s keep the first put", async (read) => {
+  const afterMisses = name === "cache" ? "take both puts" : "keep the first put";
+  test.each(Object.keys(MISSES))(`two servers that miss by %s ${afterMisses}`, async (read) => {
     const [servers, key] = [[handle(), handle()], `k${keyCount++}`];
     for (const server of servers) await MISSES[read]!(server, key);
     const first = await servers[0]!.put(key, "a");
     const calls = [Promise.resolve(first), servers[1]!.put(key, "b")];
-    expect(await outcomeOf(key, calls)).toEqual(conflict("a", "b"));
+    const outcome = name === "cache" ? [["done", "done"], ["b"]] : conflict("a", "b");
+    expect(await outcomeOf(key, calls)).toEqual(outcome);
+  });
+
+  test("two updates of a new key keep both writes", async () => {
+    const [key, haveRead] = [`k${keyCount++}`, Promise.withResolvers<void>()];
+    let readCount = 0;
+    const append = async (now = "") => {
+      if (++readCount === 2) haveRead.resolve();
+      await haveRead.promise;
+      return `${now}a`;
+    };
+    const calls = [handle().update(key, append), handle().update(key, append)];
+    expect(await outcomeOf(key, calls)).toEqual([["done", "done"], ["aa"]]);
   });
 
   test("every read of a new key has the same context", async () => {
@@ -200,6 +214,38 @@ describe.each(Object.keys(READS))("after %s has found a strong key absent", (rea
     const ends = await Promise.allSettled([bucket.put(key, "a"), bucket.put(key, "b")]);
     expect(ends.map(({ status }) => status)).toEqual(["fulfilled", "rejected"]);
     expect(await handle().get(key)).toBe("a");
+  });
+});
+
+describe("after a miss in a cache", () => {
+  const handle = (): Bucket<number> => clientOf().bucket("cache");
+
+  test("ten requests fill the key with the context of their HTTP 404", async () => {
+    const url = `${NODE_URL}/v1/kv/cache/k${keyCount++}`;
+    const misses = await Promise.all(Array.from({ length: 10 }, () => node.send(url, {})));
+    const put = async (miss: Response, more = {}): Promise<number> => {
+      const headers = { "X-Causal-Context": miss.headers.get("X-Causal-Context")!, ...more };
+      return (await node.send(url, { method: "PUT", headers, body: "1" })).status;
+    };
+    expect(await Promise.all(misses.map((miss) => put(miss)))).toEqual(Array(10).fill(204));
+    expect(await put(misses[0]!, { "If-None-Match": "*" })).toBe(412);
+  });
+
+  test("two servers fill the key in turns, each through one handle", async () => {
+    const [servers, key] = [[handle(), handle()], `k${keyCount++}`];
+    const requests = Array.from({ length: 10 }, (_, at) => servers[at % 2]!);
+    await Promise.all(requests.map((server) => server.get(key)));
+    for (const [at, server] of requests.entries()) await server.put(key, at);
+    expect(await handle().get(key)).toBe(9);
+  });
+
+  test("a later hit makes the handle's put conditional again", async () => {
+    const [bucket, key] = [handle(), `k${keyCount++}`];
+    await bucket.get(key);
+    await bucket.put(key, 1);
+    await bucket.get(key);
+    await handle().put(key, 2);
+    await expect(bucket.put(key, 3)).rejects.toMatchObject({ code: "precondition-failed" });
   });
 });
 

@@ -136,6 +136,18 @@ export const CLIENT: readonly PlantedBug[] = [
     ["cluster/local/replica/key-state", "tokens.encode(fingerprint, EMPTY_CONTEXT, 0)", '""'],
   ),
   bugOfTest(
+    "cache-refuses-second-fill",
+    "Of the requests that have missed a key of a cache, only the first can put it.",
+    ["client/shared-handle.test.ts", "ten requests fill the key"],
+    ["cluster/keys/request/exact-write", "return isCache || ", "return "],
+  ),
+  bugOfTest(
+    "own-fill-guards-cache",
+    "A handle that has filled a key of a cache cannot put it again after another server's fill.",
+    ["client/shared-handle.test.ts", "two servers fill the key in turns"],
+    ["client/operations/key-writes", "isCache && chain.wasAbsent", "false"],
+  ),
+  bugOfTest(
     "fill-with-empty-context",
     "Without a quorum, `getOrSet` stores with the context of its miss, and makes siblings.",
     ["client/get-or-set.test.ts", "two fills of a new key leave no siblings"],

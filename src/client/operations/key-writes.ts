@@ -160,7 +160,8 @@ export class KeyWrites {
   /**
    * A remembered context has refused a write. An entry of a cache may vanish at any time, so a cache then still takes a
    * put of a key that is absent. So does a strong key that was read as absent and has no version again,
-   * because its tombstone was collected. Any other write would lose an update, and its error says what to do.
+   * because its tombstone was collected. The writes after a miss in a cache have read no value, so they overwrite.
+   * Any other write would lose an update, and its error says what to do.
    */
   #insteadOfContext(
     refusal: RequestError,
@@ -172,6 +173,7 @@ export class KeyWrites {
     const isRepeatable = !isOutgoing(body) || body.isRepeatable;
     if ((isCache || chain.wasAbsent) && isRepeatable && refusal.context === "")
       return { "X-Causal-Context": "", "If-None-Match": "*" };
+    if (isCache && chain.wasAbsent && isRepeatable) return { "X-Causal-Context": "" };
     throw new RequestError(
       refusal.code,
       `Cannot write "${key}": it has changed since this handle read it; read it again, or pass context: "" to ` +

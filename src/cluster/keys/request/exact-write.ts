@@ -42,8 +42,9 @@ export class ExactWrites {
 
   /**
    * A causal context acts like an ETag here, and also matches its value after the expiry. One that covers nothing was
-   * read of an absent key, and acts like `If-None-Match: *`. Clients add the context of an earlier read unasked,
-   * so a condition that names the state overrides it. Throws `bad-context` for an invalid one.
+   * read of an absent key, and acts like `If-None-Match: *`. In a cache it counts as none, because all requests that
+   * have missed a key fill it. Clients add the context of an earlier read unasked, so a condition that names the state
+   * overrides it. Throws `bad-context` for an invalid one.
    */
   allows({ request, place, savedHlc }: PendingWrite, current: KeyAnswer): boolean {
     if (savedHlc !== undefined)
@@ -53,7 +54,8 @@ export class ExactWrites {
     if (context === "" || context === current.context) return true;
     const { entries, dots } = this.node.data.tokens.decode(place.fingerprint, context);
     const [read, ...others] = [...entries, ...dots];
-    if (read === undefined) return "etags" in condition || !current.isLive;
+    const isCache = place.bucket.kind.name === "cache";
+    if (read === undefined) return isCache || "etags" in condition || !current.isLive;
     if ("etags" in condition && namesState(condition)) return true;
     // The tombstone of an expiry has the dot of its value, and a timestamp of its own.
     return (
