@@ -4,6 +4,7 @@ import { bugOfTest } from "./one-edit.ts";
 
 const FEED = "cluster/whole-buckets/watching/change-feed.ts";
 const COLLECTED = "cluster/whole-buckets/watching/collected-history.ts";
+const MARKS = "cluster/local/node/import-marks.ts";
 const MOVED = "cluster/whole-buckets/watching/moved-records.ts";
 const WATCHING_TEST = "cluster/whole-buckets/watching/watching.test.ts";
 
@@ -15,6 +16,11 @@ function bug(
 ): PlantedBug {
   return { name, what, foundBy: "watches", scenario, edits: [{ file, find, replace }] };
 }
+
+const importBug: typeof bug = (...parts) => ({
+  ...bug(...parts),
+  foundBy: "watch of an old import",
+});
 
 export const WATCH_BUGS: readonly PlantedBug[] = [
   bug("expiry-waits-for-trimming", "Only a trimmed value has an expiry event.", "leave", [
@@ -81,6 +87,46 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
     "A watch resumes from a marker of another cluster, and its reader keeps keys that are gone.",
     [WATCHING_TEST, "a marker of another cluster is too old, and a bare time is not"],
     ["cluster/whole-buckets/watching/watching", 'marker.cluster !== ""', "false"],
+  ),
+  importBug(
+    "old-import-left-out",
+    "A watch misses imported keys that were written before gc-delay.",
+    "an ordinary bucket",
+    [FEED, "if (!this.#mayBeImported) return", "return"],
+  ),
+  importBug(
+    "returned-member-denies-import",
+    "A member that was down goes by its own marks of imports.",
+    "the only replica was down",
+    [MARKS, "answers.some(({ untilHlc }) => isSince(untilHlc))", "false"],
+  ),
+  importBug(
+    "new-member-denies-import",
+    "A new member asks no other for the marks of imports.",
+    "the only replica has joined since",
+    [
+      MARKS,
+      "const answers = [...(await",
+      "if (this.#marks.size === 0) return false;\n    const answers = [...(await",
+    ],
+  ),
+  importBug(
+    "minority-denies-import",
+    "A member that reaches no other rules an import out.",
+    "the only replica was down, and is cut off now",
+    [MARKS, "2 * witnesses.length <= this.#node.view.planned.size", "witnesses.length === 0"],
+  ),
+  importBug(
+    "forgotten-import-left-out",
+    "Members that have forgotten marks rule an import out.",
+    "all members have forgotten the mark",
+    [MARKS, "!isSince(forgottenHlc)", "true"],
+  ),
+  importBug(
+    "any-old-key-may-be-imported",
+    "A new member reports all old keys that it has received.",
+    "without an import, a new member reports no old key",
+    [MARKS, "2 * witnesses.length <= this.#node.view.planned.size", "true"],
   ),
   {
     name: "closed-gaps-outlast-layouts",

@@ -15,6 +15,7 @@ import { PagedDeletes } from "../../whole-buckets/deletion/paged-deletes.ts";
 import { Listing } from "../../whole-buckets/listing/listing.ts";
 import type { PauseGuard } from "../../membership/pause-guard.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
+import { ImportMarks } from "../../local/node/import-marks.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { CacheKeys } from "../../keys/cache/cache-keys.ts";
 import { StrongKeys } from "../../keys/strong/strong-keys.ts";
@@ -87,7 +88,8 @@ export class ClientRequests implements Mechanism {
 
     const listing = (this.listing = new Listing(node));
     const inventory = new BucketInventory(node, listing);
-    const feed = (this.feed = new ChangeFeed(node));
+    const marks = new ImportMarks(node);
+    const feed = (this.feed = new ChangeFeed(node, marks));
     this.points = new RecoveryPoints(node, gate, feed, listing.answers.kept);
     this.#watching = new Watching(node, feed, this.replicated.reads, listing);
     this.listings = new ListingRequests(node, gate, listing, this.#watching);
@@ -114,7 +116,7 @@ export class ClientRequests implements Mechanism {
       bucketAdmin,
       quota: new Quota(node, sizes),
     };
-    this.backups = new KeyRestore(parts);
+    this.backups = new KeyRestore(parts, marks);
     const late = (this.lateWrites = new LateWrites(node, guard));
     this.keys = new KeyRequests(
       { ...parts, late, caches, bounded, replicated: this.replicated, buckets: this.buckets },
@@ -123,7 +125,7 @@ export class ClientRequests implements Mechanism {
     this.automaticKind = new AutomaticKind(node, gate, bucketAdmin);
     this.redis = new RedisDatabases(node, this);
     const paged = new PagedDeletes({ shared, gate, bounded });
-    this.deletions = new PrefixDeletions(node, this, paged, exchange, this.backups.marks, layouts);
+    this.deletions = new PrefixDeletions(node, this, paged, exchange, marks, layouts);
     this.topics = {
       ...sizes.topics,
       ...this.#kinds.topics,
@@ -133,7 +135,7 @@ export class ClientRequests implements Mechanism {
       changes: (body, _from, budgetMs) => feed.answerPeer(body, budgetMs),
       point: (body) => this.points.answer(body),
       losses: (body) => feed.losses.answer(body),
-      imports: (body) => this.backups.marks.answer(body),
+      imports: (body) => marks.answer(body),
       floors: (body) => this.backups.floors.answer(body),
     };
   }

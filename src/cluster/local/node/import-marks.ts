@@ -1,6 +1,7 @@
 /**
  * The times until which an import of an export or a restore may have written each bucket. Their keys keep old
- * timestamps, and a waiting deletion must not take them for keys from hints (`deletion/late-pass.ts`).
+ * timestamps. A waiting deletion must not take them for keys from hints (`deletion/late-pass.ts`), and a watch must not
+ * take them for keys that have only moved (`watching/change-feed.ts`).
  *
  *   key     system key `import/<bucket>`       value   u8 1 | hybrid timestamp u64
  *
@@ -12,7 +13,7 @@ import { utf8Text } from "../../../base/bytes.ts";
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { type Message, message, struct, text, u64 } from "../../../base/encoding/message-table.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
-import { HLC_STEPS_PER_MS } from "../../../causality/hlc.ts";
+import { HLC_STEPS_PER_MS, wallMsOfHlc } from "../../../causality/hlc.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import { hear, isExpected, survey } from "../../peers/topics.ts";
@@ -28,6 +29,8 @@ export const IMPORT_MARKS_MAX = 1000;
 /** A mark covers this time, so a long import costs each member one message and one sync in it. */
 export const MARK_MS = 10_000;
 const CALL_TIMEOUT_MS = 5000;
+/** The watches of a bucket share the responses of the members for this long. */
+const HEARD_MS = 1000;
 /** No bucket has this name. */
 const FORGOTTEN = "*";
 
@@ -37,6 +40,8 @@ export interface KnownImports {
   /** Marks up to this time may be missing. */
   readonly forgottenHlc: number;
 }
+
+type Heard = Promise<ReadonlyMap<NodeId, KnownImports>>;
 
 export const IMPORT_MARK: Message<number> = message(u64, 1);
 /** The receiver raises its mark to `untilHlc`, which is 0 in a mere question. */
@@ -51,6 +56,7 @@ export class ImportMarks {
   readonly #marks = new Map<string, number>();
   /** The marks that this node has sent for its own imports. */
   readonly #sent = new Map<string, { readonly untilHlc: number; readonly stored: Promise<void> }>();
+  readonly #heard = new Map<string, { readonly untilMonoMs: number; readonly answers: Heard }>();
 
   constructor(node: LocalNode) {
     this.#node = node;
@@ -84,10 +90,34 @@ export class ImportMarks {
   }
 
   /** What the serving members know. Any other one may not have noticed yet that its disk went back. */
-  everywhere(bucket: string): Promise<ReadonlyMap<NodeId, KnownImports>> {
+  everywhere(bucket: string, timeoutMs: number = CALL_TIMEOUT_MS): Heard {
     const { view } = this.#node;
     const serving = [...view.planned.keys()].filter((member) => view.isServing(member));
-    return survey(serving, (member) => this.#ask(member, bucket, 0));
+    return survey(serving, (member) => this.#ask(member, bucket, 0, timeoutMs));
+  }
+
+  /**
+   * A node lacks the marks of the time when it was down or no member, so it asks the others. Only a majority that has
+   * forgotten nothing since then can rule an import out.
+   */
+  async mayHaveImported(bucket: string, sinceMs: number): Promise<boolean> {
+    const isSince = (hlc: number): boolean => wallMsOfHlc(hlc) >= sinceMs;
+    if (isSince(this.#marks.get(bucket) ?? 0)) return true;
+    const answers = [...(await this.#heardLately(bucket)).values()];
+    if (answers.some(({ untilHlc }) => isSince(untilHlc))) return true;
+    const witnesses = answers.filter(({ forgottenHlc }) => !isSince(forgottenHlc));
+    return 2 * witnesses.length <= this.#node.view.planned.size;
+  }
+
+  #heardLately(bucket: string): Heard {
+    const { clock, config } = this.#node;
+    const heard = this.#heard.get(bucket);
+    if (heard !== undefined && clock.monoMs() < heard.untilMonoMs) return heard.answers;
+    if (this.#heard.size >= IMPORT_MARKS_MAX) this.#heard.clear();
+    // The watcher waits for a whole `replica-timeout`.
+    const answers = this.everywhere(bucket, config.replicaTimeoutMs / 2);
+    this.#heard.set(bucket, { untilMonoMs: clock.monoMs() + HEARD_MS, answers });
+    return answers;
   }
 
   /** Handles the topic `imports`. */
@@ -105,13 +135,18 @@ export class ImportMarks {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     let storedCount = 0;
     survey(asked.length < neededCount ? [] : asked, async (member) => {
-      const answer = await this.#ask(member, bucket, untilHlc);
+      const answer = await this.#ask(member, bucket, untilHlc, CALL_TIMEOUT_MS);
       if (answer !== undefined && ++storedCount === neededCount) resolve();
     }).then(() => reject(tooFew(bucket, members.length)), reject);
     return promise;
   }
 
-  async #ask(member: NodeId, bucket: string, untilHlc: number): Promise<KnownImports | undefined> {
+  async #ask(
+    member: NodeId,
+    bucket: string,
+    untilHlc: number,
+    timeoutMs: number,
+  ): Promise<KnownImports | undefined> {
     const { id, cluster } = this.#node;
     if (member === id)
       return this.#answerHere(bucket, untilHlc).catch((thrown: unknown) => {
@@ -121,7 +156,7 @@ export class ImportMarks {
       });
     const body = IMPORTS_QUESTION.encode({ bucket, untilHlc });
     const question = { topic: "imports", body } as const;
-    return hear(cluster.relay, member, question, IMPORTS_ANSWER, CALL_TIMEOUT_MS, "replica");
+    return hear(cluster.relay, member, question, IMPORTS_ANSWER, timeoutMs, "replica");
   }
 
   async #answerHere(bucket: string, untilHlc: number): Promise<KnownImports> {

@@ -50,7 +50,7 @@ import type { Bucket, KeyPlace } from "../../local/buckets/bucket-properties.ts"
 import type { Quota } from "../sizes/quota.ts";
 import type { BucketAdmin } from "../bucket-changes/bucket-admin.ts";
 import type { FloorExchange } from "../../local/node/floor-exchange.ts";
-import { ImportMarks } from "../../local/node/import-marks.ts";
+import type { ImportMarks } from "../../local/node/import-marks.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { NativeActors } from "../../local/node/native-actors.ts";
 import type { ChunkWrites } from "../../keys/large/chunk-writes.ts";
@@ -80,18 +80,18 @@ export interface RestoreParts {
 
 export class KeyRestore {
   readonly floors: FloorExchange;
-  readonly marks: ImportMarks;
+  readonly #marks: ImportMarks;
   readonly #parts: RestoreParts;
   readonly #node: LocalNode;
   readonly #actors: NativeActors;
   readonly #begun = new Map<string, Promise<void>>();
 
-  constructor(parts: RestoreParts) {
+  constructor(parts: RestoreParts, marks: ImportMarks) {
     this.#parts = parts;
     this.#node = parts.shared.node;
     this.#actors = new NativeActors(this.#node);
     this.floors = parts.shared.floors;
-    this.marks = new ImportMarks(this.#node);
+    this.#marks = marks;
   }
 
   /** One key for a backup, with the large values whose bytes follow it; `undefined` for an absent key. */
@@ -232,7 +232,7 @@ export class KeyRestore {
   /** Precedes every key that may keep an old timestamp, even an unchanged one. */
   async #begin(bucket: string): Promise<void> {
     await this.#withBaseline(bucket);
-    await this.marks.announce(bucket);
+    await this.#marks.announce(bucket);
   }
 
   /** Sets the baseline of a bucket that was never used, before the first key is written. */

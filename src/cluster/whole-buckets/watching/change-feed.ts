@@ -9,8 +9,9 @@
  *
  * A state whose newest write is older than gc-delay and preceded the horizon at the watcher's position is not reported,
  * so a node that joins or is rebuilt does not report everything that it receives. There are two exceptions, which may
- * arrive at any age: writes of another cluster, and the keys of a bucket that a restore or an import has recently begun
- * to fill. An expiry event counts as a write. A new replica leaves out what the others report (`moved-records.ts`).
+ * arrive at any age: writes of another cluster, and the keys of a bucket that a restore or an import may have written
+ * since then (`import-marks.ts`). An expiry event counts as a write. A new replica leaves out what the others report
+ * (`moved-records.ts`).
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
@@ -23,6 +24,7 @@ import { bucketNameOf, internalKeyOf, isPrefixAt } from "../../../ring/partition
 import type { Store, WriteBatch } from "../../../storage/store.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import type { ImportMarks } from "../../local/node/import-marks.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { RecordObserver } from "../../local/replica/record-writer.ts";
 import {
@@ -63,6 +65,7 @@ export class ChangeFeed implements RecordObserver {
   readonly clock: SequenceClock;
   readonly losses: LostHistory;
   readonly #node: LocalNode;
+  readonly #marks: ImportMarks;
   readonly #moved: MovedRecords;
   readonly #notes = new ChangeNotes();
   /** One entry per pending request. The peer connections bound their number. */
@@ -71,8 +74,9 @@ export class ChangeFeed implements RecordObserver {
   #idle: Timer | undefined;
   #isStopped = false;
 
-  constructor(node: LocalNode) {
+  constructor(node: LocalNode, marks: ImportMarks) {
     this.#node = node;
+    this.#marks = marks;
     this.clock = new SequenceClock(node);
     this.losses = new LostHistory(node, this.clock);
     this.#moved = new MovedRecords(node, this.clock);
@@ -212,6 +216,7 @@ export class ChangeFeed implements RecordObserver {
     if (fetching !== undefined) await fetching;
     const news = new ChangedKeys(
       this.#node,
+      this.#marks,
       this.#node.store,
       since,
       this.#moved.filterAt(position),
@@ -219,8 +224,9 @@ export class ChangeFeed implements RecordObserver {
     for (const internalKey of keys) {
       const stored = this.#node.store.get(internalKey);
       // Skip a change that the disk has refused, or the key would be reported again and again.
-      if (stored !== undefined && stored.sequence > since)
-        news.add(internalKey, stored.value, stored.sequence);
+      if (stored === undefined || stored.sequence <= since) continue;
+      const asking = news.add(internalKey, stored.value, stored.sequence);
+      if (asking !== undefined) await asking;
     }
     const isPart = end !== undefined && end < here.sequence;
     const reached = isPart ? { ...here, ms: 0, sequence: end } : here;
@@ -236,12 +242,19 @@ export class ChangeFeed implements RecordObserver {
     const endMs = clock.monoMs() + SCAN_MS_MAX;
     const slice = Turns.of(clock).begin();
     using scan = new ChangeScan(store, since, prefix, after);
-    const news = new ChangedKeys(this.#node, scan, since, this.#moved.filterAt(position));
+    const news = new ChangedKeys(
+      this.#node,
+      this.#marks,
+      scan,
+      since,
+      this.#moved.filterAt(position),
+    );
     try {
       for (; await scan.hasEntry(); scan.next()) {
         const isFull = news.count >= KEYS_MAX || clock.monoMs() >= endMs;
         if (isFull && scan.passed.length > 0) break;
-        if (scan.sequence > since) news.add(scan.key, scan.value, scan.sequence);
+        const asking = scan.sequence > since && news.add(scan.key, scan.value, scan.sequence);
+        if (asking) await asking;
         if (slice.add(scan.valueLength)) await slice.next();
       }
       return {
@@ -273,23 +286,28 @@ export class ChangeFeed implements RecordObserver {
 /** The keys of one response. */
 class ChangedKeys {
   readonly #node: LocalNode;
+  readonly #marks: ImportMarks;
   readonly #source: Pick<Store, "whenDurable">;
   readonly #oldestMs: number;
   readonly #isMoved: IsMoved | undefined;
   readonly #keys: ChangedKey[] = [];
   /** All keys are of one bucket. */
   #bucket: Bucket | undefined;
+  /** Unknown until the first old key. */
+  #mayBeImported: boolean | undefined;
   #sequenceMax = 0;
 
   /** @param source where the keys are read */
   constructor(
     node: LocalNode,
+    marks: ImportMarks,
     source: Pick<Store, "whenDurable">,
     since: number,
     isMoved: IsMoved | undefined,
   ) {
     this.#isMoved = isMoved;
     this.#node = node;
+    this.#marks = marks;
     this.#source = source;
     this.#oldestMs = Math.min(
       node.nowMs() - node.config.gcDelayMs,
@@ -301,17 +319,31 @@ class ChangedKeys {
     return this.#keys.length;
   }
 
-  /** @param key a view, as is `value` */
-  add(key: Uint8Array, value: Uint8Array, sequence: number): void {
+  /**
+   * Returns a promise for the first old key, which has to be awaited.
+   *
+   * @param key a view, as is `value`
+   */
+  add(key: Uint8Array, value: Uint8Array, sequence: number): Promise<void> | undefined {
     const record = decodeStored(value);
     const eventMs = eventAtMs((this.#bucket ??= this.#node.buckets.get(bucketNameOf(key))), value);
     const hasExpired = eventMs <= dueByMs(this.#node);
     const changedMs = Math.max(newestMs(record), hasExpired ? eventMs : 0);
-    if (changedMs < this.#oldestMs && !this.#mayHaveArrivedLate(key, record)) return;
-    if (this.#isMoved?.(key, sequence, changedMs) === true) return;
+    if (this.#isMoved?.(key, sequence, changedMs) === true) return undefined;
+    if (changedMs < this.#oldestMs && !this.#mayHaveArrivedLate(key, record)) {
+      if (this.#mayBeImported === undefined)
+        return this.#askAndAdd(key.slice(), value.slice(), sequence);
+      if (!this.#mayBeImported) return undefined;
+    }
     this.#sequenceMax = Math.max(this.#sequenceMax, sequence);
     const etag = etagOf(record);
     this.#keys.push({ internalKey: key.slice(), etag: hasExpired ? expiredEtag(etag) : etag });
+    return undefined;
+  }
+
+  async #askAndAdd(key: Uint8Array, value: Uint8Array, sequence: number): Promise<void> {
+    this.#mayBeImported = await this.#marks.mayHaveImported(bucketNameOf(key), this.#oldestMs);
+    return this.add(key, value, sequence);
   }
 
   /** Links may have been down for any time, and a backup may be of any age. */

@@ -10,6 +10,7 @@ import { EMPTY_BYTES } from "../../../../src/base/bytes.ts";
 import { HutchError } from "../../../../src/base/errors.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { boundsIn } from "../../../../src/cluster/local/keyspace/partition-scan.ts";
+import { ImportMarks } from "../../../../src/cluster/local/node/import-marks.ts";
 import { ChangeFeed } from "../../../../src/cluster/whole-buckets/watching/change-feed.ts";
 import type { FeedPosition } from "../../../../src/cluster/whole-buckets/watching/changes-message.ts";
 import { bucketPrefix, PARTITION_BYTES } from "../../../../src/ring/partition.ts";
@@ -164,9 +165,11 @@ export class ShipRun {
     this.#pretendSwept();
     const heard = (this.#heard = new Set());
     const follow = (): void =>
-      void this.#follow(new ChangeFeed(local), heard).catch((thrown: unknown) => {
-        if (!(thrown instanceof SimCrash)) throw thrown;
-      });
+      void this.#follow(new ChangeFeed(local, new ImportMarks(local)), heard).catch(
+        (thrown: unknown) => {
+          if (!(thrown instanceof SimCrash)) throw thrown;
+        },
+      );
     local.clock.after(0, follow);
   }
 

@@ -5,12 +5,14 @@ import type {
   Changes,
   ChangesQuestion,
 } from "../../../../src/cluster/whole-buckets/watching/changes-message.ts";
+import { ImportMarks } from "../../../../src/cluster/local/node/import-marks.ts";
 import { ChangeFeed } from "../../../../src/cluster/whole-buckets/watching/change-feed.ts";
 import { WriteBatch } from "../../../../src/storage/store.ts";
 import { OneNode, codeOf } from "../../../harness/parts/one-node.ts";
 
 /** Beside that of the node's own coordinator. */
-const feedOf = (node: OneNode): ChangeFeed => new ChangeFeed(node.local);
+const feedOf = (node: OneNode): ChangeFeed =>
+  new ChangeFeed(node.local, new ImportMarks(node.local));
 const NOTHING = new Uint8Array(0);
 const DAY_MS = 86_400_000;
 const START = { ms: 0, generation: 0, sequence: 0 };

@@ -1,6 +1,7 @@
 /** Where nothing is written, a watcher costs next to nothing, and one that has gone nothing at all. */
 import { expect, test } from "bun:test";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../../../src/base/bytes.ts";
+import { ImportMarks } from "../../../../src/cluster/local/node/import-marks.ts";
 import { ChangeFeed } from "../../../../src/cluster/whole-buckets/watching/change-feed.ts";
 import { BucketFeed } from "../../../../src/cluster/whole-buckets/watching/bucket-feed.ts";
 import { Watch } from "../../../../src/cluster/whole-buckets/watching/watch.ts";
@@ -89,7 +90,7 @@ test("a watch does not begin where its feed fails, and asks nobody then", async 
 
 test("watchers of different prefixes share one poll, and each gets only its own keys", async () => {
   const { node, waitsIn } = await start();
-  const feed = new ChangeFeed(node.local);
+  const feed = new ChangeFeed(node.local, new ImportMarks(node.local));
   const asked: string[] = [];
   const answer = (question) => (asked.push(utf8Text(question.prefix)), feed.answer(question));
   const nodes = new WatchedNodes(node.local, { answer, clock: feed.clock });
