@@ -2,11 +2,14 @@
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { utf8 } from "../../src/base/bytes.ts";
+import { readChange } from "../../src/causality/change.ts";
+import { changedJson } from "../../src/causality/plain-change.ts";
 import { base64KeyOf, bucketOf, textKeyOf } from "../../src/http/exchange/key-path.ts";
 import { percentEncode } from "../support/models/percent-encode.ts";
 import { placeOf } from "../../src/ui/shell/place.ts";
 import { decodeValue } from "../../src/redis/values/typed-value.ts";
 import { NEW_DRAFT, mergedDraft, valueOfDraft } from "../../src/ui/keys/draft.ts";
+import { leavesNoValue } from "../../src/ui/keys/empty-value.ts";
 import { EMPTY_PAGES_MAX, filledPage } from "../../src/ui/keys/filled-page.ts";
 import { KeyOfBucket, type Sibling } from "../../src/ui/keys/key-client.ts";
 import { hashOf, keysPlaceOf } from "../../src/ui/keys/keys-place.ts";
@@ -297,4 +300,37 @@ test.each([
   };
   expect(await filledPage(pageAt, "0")).toMatchObject(third);
   expect(asked).toBe(count);
+});
+
+describe("a save that leaves no value", () => {
+  const asks = (kind: string, text: string, value: unknown, isCrdt = true): boolean => {
+    const shown = { kind: "found", siblings: [{ content: utf8(JSON.stringify(value)) }] };
+    return leavesNoValue({ kind, draft: { ...NEW_DRAFT, text, isCrdt } } as never, shown as never);
+  };
+
+  test("is an empty list or object as a CRDT", () => {
+    const texts = ["[]", " { } ", "0", "[0]", '{"a":[]}', "null", '""', "["];
+    expect(texts.filter((text) => asks("value", text, 1))).toEqual(["[]", " { } "]);
+    expect(texts.filter((text) => asks("value", text, 1, false))).toEqual([]);
+    expect(texts.filter((text) => asks("change", `{"replace":${text}}`, 1))).toEqual([
+      "[]",
+      " { } ",
+    ]);
+  });
+
+  test.each([
+    [["a", 1], { remove: [1, "a", "b"] }, true],
+    [["a", 1], { remove: ["a", "1"] }, false],
+    [["a"], { remove: ["a"], add: ["b"] }, false],
+    [["a"], { remove: ["a"], add: [] }, true],
+    [{ tea: 1, tags: ["a"] }, { delete: ["tea"], remove: { tags: ["a"] } }, true],
+    [{ tea: 1, tags: ["a"] }, { delete: ["tea"] }, false],
+    [{ tea: 1 }, { delete: ["tea"], increment: { tea: 0 } }, false],
+    [{ tea: 1 }, { delete: ["tea"], set: { tags: [] } }, false],
+    [{ tea: 1 }, { delete: ["tea"], add: { tags: ["a"] } }, false],
+    [1, { increment: -1 }, false],
+  ])("is told of %j and %j as the node decides it", (value, change, isGone) => {
+    expect(asks("change", JSON.stringify(change), value)).toBe(isGone);
+    expect(changedJson(utf8(JSON.stringify(value)), readChange(change)) === undefined).toBe(isGone);
+  });
 });

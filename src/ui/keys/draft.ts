@@ -53,7 +53,7 @@ export function draftOf(sibling: Sibling): Draft {
   return { text, isCrdt, contentType, contentEncoding, meta: metaLines(meta), ttl: "keep" };
 }
 
-/** Such siblings are resolved into a CRDT. */
+/** Such siblings are merged into a CRDT. */
 export function hasCrdt(siblings: readonly Sibling[]): boolean {
   return siblings.some(({ isMerged }) => isMerged);
 }

@@ -8,6 +8,7 @@ import { fileNameOf } from "./download.ts";
 import { type Draft, NEW_DRAFT, draftOf, isEditable, mergedDraft } from "./draft.ts";
 import { type Editing, isChanged, replacesValue, setEditing, useEditing } from "./editing.ts";
 import { Editor } from "./editor.tsx";
+import { leavesNoValue } from "./empty-value.ts";
 import {
   type Found,
   type KeyOfBucket,
@@ -58,7 +59,7 @@ function firstEditing({ isNew, reading }: KeyContentProps): Editing | undefined 
 }
 
 export function KeyContent(props: KeyContentProps): preact.JSX.Element {
-  const { stored, reading, isReading, mayHoldCrdts, whyReadOnly, work, onReload } = props;
+  const { stored, reading, whyReadOnly, work, onReload } = props;
   const kept = useEditing(stored.path, firstEditing(props));
   const edit = (next: Editing | undefined): void => setEditing(stored.path, next);
   const mayWrite = whyReadOnly === "";
@@ -83,17 +84,7 @@ export function KeyContent(props: KeyContentProps): preact.JSX.Element {
       {editing === undefined ? (
         <Actions {...{ reading, isBusy, whyReadOnly, onReload, onDelete }} onEdit={edit} />
       ) : (
-        <Editor
-          {...{ editing, work, mayHoldCrdts }}
-          notice={
-            !isReading && (
-              <Outdated {...{ editing, reading, isBusy }} onSave={() => save(editing, reading)} />
-            )
-          }
-          onDraft={(draft) => edit({ ...editing, draft })}
-          onSubmit={() => save(editing, editing.base)}
-          onCancel={() => edit(undefined)}
-        />
+        <OpenEditor {...props} {...{ editing, save }} onEdit={edit} />
       )}
       {deleting !== undefined && (
         <ConfirmDelete
@@ -101,6 +92,48 @@ export function KeyContent(props: KeyContentProps): preact.JSX.Element {
           reading={deleting}
           onAnswer={(isYes) => (setDeleting(undefined), isYes && remove(deleting))}
         />
+      )}
+    </>
+  );
+}
+
+interface OpenEditorProps extends KeyContentProps {
+  readonly editing: Editing;
+  readonly save: (editing: Editing, base: Version) => void;
+  readonly onEdit: (editing: Editing | undefined) => void;
+}
+
+function OpenEditor(props: OpenEditorProps): preact.JSX.Element {
+  const { stored, editing, reading, isReading, mayHoldCrdts, work, save, onEdit } = props;
+  const [askedBase, ask] = useState<Version>();
+  const saveOver = (base: Version): void =>
+    leavesNoValue(editing, reading) ? ask(base) : save(editing, base);
+  return (
+    <>
+      <Editor
+        {...{ editing, work, mayHoldCrdts }}
+        notice={
+          !isReading && (
+            <Outdated
+              {...{ editing, reading }}
+              isBusy={work.isBusy}
+              onSave={() => saveOver(reading)}
+            />
+          )
+        }
+        onDraft={(draft) => onEdit({ ...editing, draft })}
+        onSubmit={() => saveOver(editing.base)}
+        onCancel={() => onEdit(undefined)}
+      />
+      {askedBase !== undefined && (
+        <Confirm
+          title={`Leave ${stored.bucket}/${labelOf(stored.key)} without a value?`}
+          action="Save"
+          isDanger
+          onAnswer={(isYes) => (ask(undefined), isYes && save(editing, askedBase))}
+        >
+          <p>A CRDT without members or fields leaves no value, so the key will read as deleted.</p>
+        </Confirm>
       )}
     </>
   );

@@ -64,13 +64,13 @@ function sendSibling(
   kept: Sibling,
   found: Found,
 ): Promise<Written> {
-  if (hasCrdt(found.siblings)) {
+  if (kept.isMerged) {
     const { expiresAt } = kept;
     const change = { json: replacementOf(textOf(kept)), ...(expiresAt && { expiresAt }) };
     return stored.patch(change, found, writeLevel);
   }
   const value = { ...valueOfSibling(kept, found.context), ...stored.conditionOn(found) };
-  return stored.put(value, writeLevel);
+  return stored.put({ ...value, replaceCrdt: hasCrdt(found.siblings) }, writeLevel);
 }
 
 export function writesOf(writer: Writer) {

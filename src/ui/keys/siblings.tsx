@@ -45,6 +45,7 @@ export function Siblings(props: SiblingsProps): preact.JSX.Element {
               <h3>
                 {letterOf(index)}
                 {index === 0 && <span class="soft"> newest</span>}
+                {sibling.isMerged && <span class="soft"> (CRDT)</span>}
               </h3>
               {mayWrite && (
                 <Button
@@ -77,7 +78,9 @@ export function Siblings(props: SiblingsProps): preact.JSX.Element {
 function adviceOn(siblings: readonly Sibling[]): string {
   let advice = " Keep one, or merge them.";
   if (hasCrdt(siblings))
-    advice += " One is a CRDT, so the result is stored as a CRDT, without metadata.";
+    advice +=
+      " One is a CRDT. If you keep a plain value, applications cannot PATCH it. A merged value is stored as a CRDT, " +
+      "without metadata.";
   if (siblings.some(({ unloaded }) => unloaded))
     advice += " To keep a large value, download it and write it again with the context below.";
   return advice;

@@ -155,7 +155,7 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
       await store(key, newest);
       await store(key, { value: "sugar", expiresAt: inHours(1) });
       await open(key);
-      await click("Keep B");
+    await click("Keep B");
       await panel().getByText("Resolved: ").waitFor();
       expect(await read(key)).toEqual(newest);
     });
@@ -232,20 +232,57 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
 
   test.each([
     ["Keep A", '{"tea":2}'],
-    ["Keep B", '{"milk":1,"tea":1}'],
     ["Keep all, merged in an editor", '{"milk":1,"tea":2}'],
   ])("%s resolves a CRDT and a plain value into a CRDT", async (button, patched) => {
     const key = `mixed-${button.length}${button.at(-1)}`;
     await store(key, { value: '{"milk":1}', type: "application/json" });
     await addCrdtSibling(key);
     await open(key);
-    await panel().getByText("the result is stored as a CRDT").waitFor();
+    await panel().getByRole("heading", { name: "A newest (CRDT)" }).waitFor();
     await click(button);
     if (button.includes("editor")) await click("Save");
     await panel()
       .getByText(/^(Resolved|Saved): /)
       .waitFor();
     expect(await addTea(key)).toBe(patched);
+  });
+
+  test.each([
+    { value: "[]", type: "application/json" },
+    { value: "{}", type: "application/json" },
+    { value: "plain text", type: "text/x-note", isGzip: true, expiresAt: inHours(2) },
+  ])("Keep stores the plain sibling $value of a CRDT as it is", async (plain) => {
+    const key = `kept-${Bun.hash(plain.value)}`;
+    await store(key, { ...plain, meta: { owner: "ann" } });
+    const before = await read(key);
+    await addCrdtSibling(key);
+    await open(key);
+    await click("Keep B");
+    await panel().getByText("Resolved: ").waitFor();
+    expect(await read(key)).toEqual(before);
+  });
+
+  test.each([
+    ["Edit", "Value", "Save", "{}"],
+    ["Change", "Change", "Change", '{"replace":[]}'],
+    ["Change", "Change", "Change", '{"delete":["tea"]}'],
+  ])("%s asks before it leaves no value (%s, %s): %s", async (opener, label, submit, text) => {
+    const key = `emptied-${text.length}`;
+    const status = async () => (await fetch(node.key("notes", key))).status;
+    const question = page.getByRole("dialog").filter({ hasText: "leaves no value" });
+    const answer = async (name: string) => {
+      await panel().getByRole("form").getByRole("button", { name: submit, exact: true }).click();
+      await question.getByRole("button", { name }).click();
+    };
+    await addTea(key);
+    await open(key);
+    await click(opener);
+    await panel().getByLabel(label, { exact: true }).last().fill(text);
+    await answer("Cancel");
+    expect(await status()).toBe(200);
+    await answer("Save");
+    await panel().getByText("This key is deleted").waitFor();
+    expect(await status()).toBe(404);
   });
 
   describe("beside other writers and on a slow network", () => {
