@@ -4,9 +4,9 @@ import type { HutchClient } from "hutch/client";
 const KEPT_MS = 10 * 60_000;
 
 export function openingHours(hutch: HutchClient) {
-  const flags = hutch.bucket<boolean>("flags", { maxStalenessMs: 1000 });
   let last = { isClosed: false, atMs: 0 };
   return createMiddleware(async (c, next) => {
+    const flags = hutch.bucket<boolean>("flags", { maxStalenessMs: 1000 });
     try {
       last = { isClosed: !!(await flags.get("closed", { timeoutMs: 500 })), atMs: Date.now() };
     } catch (error) {

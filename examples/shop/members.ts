@@ -3,7 +3,7 @@ import { html } from "hono/html";
 import { type HutchClient, text } from "hutch/client";
 
 export function members(hutch: HutchClient) {
-  const pages = hutch.bucket("pages", { codec: text() });
+  const pages = () => hutch.bucket("pages", { codec: text() });
   async function render() {
     const { keys } = await hutch.bucket("names").list({ limit: 100 });
     return String(
@@ -11,5 +11,5 @@ export function members(hutch: HutchClient) {
         ${keys.map(({ key }) => html`<p>${key}</p>`)}`,
     );
   }
-  return new Hono().get("/", async (c) => c.html(await pages.getOrSet("/members", render)));
+  return new Hono().get("/", async (c) => c.html(await pages().getOrSet("/members", render)));
 }

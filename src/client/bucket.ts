@@ -3,7 +3,7 @@
  *
  *   const carts = client.bucket("cart", { codec: json(Cart), resolve: union });
  *   const cart = await carts.get("7");              undefined where it is absent
- *   await carts.put("7", { ...cart, note: "!" });    replaces exactly what was read
+ *   await carts.put("7", { ...cart, note: "!" });    replaces what this handle has read
  *   await carts.update("7", (now) => ({ ...now, count: (now?.count ?? 0) + 1 }));
  *
  * The writes of one client to a key take effect in the order of their calls (`write-order.ts`).

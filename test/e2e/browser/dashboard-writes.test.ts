@@ -155,7 +155,7 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
       await store(key, newest);
       await store(key, { value: "sugar", expiresAt: inHours(1) });
       await open(key);
-    await click("Keep B");
+      await click("Keep B");
       await panel().getByText("Resolved: ").waitFor();
       expect(await read(key)).toEqual(newest);
     });
