@@ -1,13 +1,12 @@
 /**
- * Writes saved values under new versions. Each function takes an actor that no state has yet, so its versions cannot
- * collide with those of a replica, and any node may create them.
+ * Writes saved values under new versions. Each function takes an actor that is no replica's, so any node may create
+ * them. `withReplacedPayloads` needs one that no state has yet, and `rewritten` one whose versions `held` all covers.
  *
  * `--overwrite` and `--undelete` write such versions, which preserve siblings and CRDTs. Deleted and expired siblings
  * are rewritten too, in order, because Redis clients read the newest sibling and would otherwise see an older value
  * return.
  */
 import type { Actor } from "./actor.ts";
-import { boundEntries } from "./bound-entries.ts";
 import { countOf, isList, newestOf, shownParts, shownValues } from "./fold.ts";
 import { initialActorOf, isInitial, winnerOf } from "./initial-parts.ts";
 import { SettledTotals, memoOfReplaced } from "./memos.ts";
@@ -51,7 +50,7 @@ export function rewritten(held: Record, saved: Record, actor: Actor, tick: () =>
   const own = { actor, counterMax: values.at(-1)?.counter ?? tick(), values };
   const state = merge(vector, [own]);
   const initialActor = initialActorOf(actor, winnerOf(saved) === undefined ? "fieldwise" : "whole");
-  return boundEntries(initial.length === 0 ? state : withEntry(state, initialActor, initial));
+  return initial.length === 0 ? state : withEntry(state, initialActor, initial);
 }
 
 function partPayload(part: Part, since: number, expiresAtMs: number): Payload {

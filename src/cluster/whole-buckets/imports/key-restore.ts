@@ -19,6 +19,7 @@
  * - Bucket properties get the backup's timestamp, and lose to those of an operator or a later backup.
  */
 import { HutchError } from "../../../base/errors.ts";
+import type { Actor } from "../../../causality/actor.ts";
 import { withoutExpired } from "../../../causality/expired.ts";
 import { hlcOfWallMs } from "../../../causality/hlc.ts";
 import type { LargeValue } from "../../../causality/large-value.ts";
@@ -60,6 +61,7 @@ import { untilReached } from "../../keys/replicated/import-state.ts";
 import { expectWritable } from "../../../quorum/read-only.ts";
 import { CHUNK_BYTES, LargeUpload } from "../../keys/large/large-values.ts";
 import { IMPORT_MS_MAX } from "../../keys/request/imported-write.ts";
+import { Rewriters } from "./rewriters.ts";
 import { SavedState, largeValuesOf, withoutExpiredLarge } from "./saved-state.ts";
 import { UnsafeTombstones } from "./unsafe-tombstones.ts";
 import type { KeyProtocol } from "../../keys/request/key-protocol.ts";
@@ -84,12 +86,14 @@ export class KeyRestore {
   readonly #parts: RestoreParts;
   readonly #node: LocalNode;
   readonly #actors: NativeActors;
+  readonly #rewriters: Rewriters;
   readonly #begun = new Map<string, Promise<void>>();
 
   constructor(parts: RestoreParts, marks: ImportMarks) {
     this.#parts = parts;
     this.#node = parts.shared.node;
     this.#actors = new NativeActors(this.#node);
+    this.#rewriters = new Rewriters(this.#actors, this.#node.data.replica.name);
     this.floors = parts.shared.floors;
     this.#marks = marks;
   }
@@ -125,11 +129,23 @@ export class KeyRestore {
   }
 
   /** The bucket's value limit and quota do not apply, nor does `readOnly` unless it follows another cluster. */
-  async restore(
+  restore(
+    bucket: string,
+    saved: ExportedKey,
+    request: RestoreRequest,
+    source: LargeSource,
+  ): Promise<RestoreOutcome> {
+    return this.#rewriters.run(bucket, saved.key, (rewriter) =>
+      this.#restore(bucket, saved, request, source, rewriter),
+    );
+  }
+
+  async #restore(
     bucket: string,
     { key, record }: ExportedKey,
     request: RestoreRequest,
     source: LargeSource,
+    rewriter: Actor,
   ): Promise<RestoreOutcome> {
     // A rollback needs an expired value to recognise one that was renewed.
     const saved = new SavedState(record, request.mode === "exact" ? 0 : this.#node.nowMs());
@@ -137,7 +153,7 @@ export class KeyRestore {
     refuseUnfit(this.#node.buckets.served(bucket), saved.record);
     const span = this.#clamped(request);
     if (!request.isDryRun) await this.#begin(bucket);
-    const plan = await this.#plan(bucket, key, saved.record, request.mode, span);
+    const plan = await this.#plan(bucket, key, saved.record, request.mode, span, rewriter);
     if (request.isDryRun) return plan.outcome;
     if (!saved.hasLarge)
       return (await this.#write(bucket, key, plan.state, kind.name)) ? plan.outcome : "newer";
@@ -194,9 +210,18 @@ export class KeyRestore {
   ): Promise<RestoreOutcome> {
     const { kind } = this.#node.buckets.served(bucket);
     await this.#begin(bucket);
-    const { outcome, state, held } = await this.#plan(bucket, key, record, mode, undefined);
-    expectCrdtKept(held, merge(held, state), this.#node.nowMs());
-    return (await this.#write(bucket, key, state, kind.name)) ? outcome : "newer";
+    return this.#rewriters.run(bucket, key, async (rewriter) => {
+      const { outcome, state, held } = await this.#plan(
+        bucket,
+        key,
+        record,
+        mode,
+        undefined,
+        rewriter,
+      );
+      expectCrdtKept(held, merge(held, state), this.#node.nowMs());
+      return (await this.#write(bucket, key, state, kind.name)) ? outcome : "newer";
+    });
   }
 
   /** An exported state without the tombstones that are unsafe to merge. */
@@ -265,6 +290,7 @@ export class KeyRestore {
     saved: Record,
     mode: RestoreMode,
     span: BackupSpan | undefined,
+    rewriter: Actor,
   ): Promise<RestorePlan & { readonly state: Record; readonly held: Record }> {
     const node = this.#node;
     await untilReached(node, saved);
@@ -301,7 +327,7 @@ export class KeyRestore {
       winnerOf(merge(held, saved))?.counterMax ?? 0,
     );
     const tick = (): number => node.data.replica.clock.tick(nowMs, aboveHlc);
-    return { ...plan, held, state: rewritten(held, wanted, this.#actors.newRewriter(), tick) };
+    return { ...plan, held, state: rewritten(held, wanted, rewriter, tick) };
   }
 
   async #readInPage(
@@ -338,10 +364,15 @@ export class KeyRestore {
   ): Promise<boolean> {
     if (record.length === 0) return true;
     const { gate, protocols } = this.#parts;
-    return gate.counted(() => {
-      const place = gate.placeForWrite(bucket, key, kind);
-      return protocols[kind].import(place, key, record);
-    });
+    try {
+      return await gate.counted(() => {
+        const place = gate.placeForWrite(bucket, key, kind);
+        return protocols[kind].import(place, key, record);
+      });
+    } catch (thrown) {
+      this.#rewriters.renew();
+      throw thrown;
+    }
   }
 
   /** The clock of the machine that made the backup may be ahead. */

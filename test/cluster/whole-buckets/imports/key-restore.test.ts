@@ -1,5 +1,6 @@
 /** Saved siblings that are written anew read like the same siblings merged with their versions. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { HutchError } from "../../../../src/base/errors.ts";
 import { hlcOfWallMs } from "../../../../src/causality/hlc.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 
@@ -116,4 +117,36 @@ test.each([
   for (const shape of shapes) expect(seenIn(bucket, shape)).toEqual(seenIn(twin, shape));
   expect(versions).toContain('"a-b"');
   expect(restore()).toBe(versions);
+});
+
+/** Writes the key `k` anew through the first node. */
+function importing(bucket: string, value: string) {
+  const entries = [{ actor: "e".repeat(24), counterMax: 1, values: [{ counter: 1, value }] }];
+  const body = JSON.stringify({ key: "k", record: { v: 1, entries } });
+  return cluster.send(0, `/v1/import/${bucket}?mode=write`, { method: "POST", body });
+}
+
+test("concurrent imports of a key supersede no value that they have not read", () => {
+  cluster.world.runUntil(Promise.all(["a", "b"].map((value) => importing("together", value))));
+  const { siblings } = JSON.parse(cluster.request(0, "/v1/kv/together/k").text);
+  expect(siblings.map(({ value }) => value).sort()).toEqual(["a", "b"]);
+});
+
+test("imports share their actor until one of them fails", () => {
+  const actorAfter = (value: string): string => {
+    cluster.world.runUntil(importing("in-turn", value));
+    const { record } = JSON.parse(cluster.request(0, "/v1/backup/in-turn?key=k").text);
+    return record.entries.find(({ values }) => values[0]?.value === value).actor;
+  };
+  const first = actorAfter("a");
+  expect(actorAfter("b")).toBe(first);
+  const refusals = [1, 2].map((node) =>
+    spyOn(cluster.clusterOf(node).local.data.replica, "join").mockImplementation(() => {
+      throw new HutchError("disk-full", "Cannot store");
+    }),
+  );
+  const failed = cluster.world.runUntil(importing("in-turn", "c"));
+  for (const refusal of refusals) refusal.mockRestore();
+  expect(JSON.parse(failed.text).failed).toBe(1);
+  expect(actorAfter("d")).not.toBe(first);
 });
