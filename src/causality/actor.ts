@@ -116,6 +116,23 @@ export function readNode(reader: ByteReader): string {
   return nodeAt(reader.bytes, at);
 }
 
+/** A binary search, because an old key may have thousands of entries. They are sorted by actor. */
+export function findByActor<Entry extends { readonly actor: Actor }>(
+  entries: readonly Entry[],
+  actor: Actor,
+): Entry | undefined {
+  let low = 0;
+  let high = entries.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const entry = entries[middle]!;
+    if (entry.actor === actor) return entry;
+    if (entry.actor < actor) low = middle + 1;
+    else high = middle;
+  }
+  return undefined;
+}
+
 /** Groups entries, which are sorted by actor, by their node, so that each node id is written once. */
 export function groupByNode<Entry extends { readonly actor: Actor }>(
   entries: readonly Entry[],

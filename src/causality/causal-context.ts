@@ -6,7 +6,7 @@
  *
  * Invariant: entries sorted by actor, distinct, counters at least 1; dots sorted, none covered by the vector.
  */
-import type { Actor } from "./actor.ts";
+import { type Actor, findByActor } from "./actor.ts";
 
 export interface ContextEntry {
   readonly actor: Actor;
@@ -22,8 +22,7 @@ export const EMPTY_CONTEXT: CausalContext = { entries: [], dots: [] };
 
 /** The counter of `actor` in the vector; 0 if it has none. */
 export function counterOf(context: CausalContext, actor: Actor): number {
-  for (const entry of context.entries) if (entry.actor === actor) return entry.counter;
-  return 0;
+  return findByActor(context.entries, actor)?.counter ?? 0;
 }
 
 export function covers(context: CausalContext, actor: Actor, counter: number): boolean {

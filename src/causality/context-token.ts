@@ -8,7 +8,7 @@
  *
  * A token is valid only for the key and the cluster for which it was issued. A replica trusts it even if it has not
  * seen the versions that it names (docs/internals/decisions/writes.md#signed-contexts). With at most 128 entries
- * (`bound-entries.ts`), it stays below 8 KiB: 128 x (8 + 1 + 5 + 8) bytes x 4/3 = 3.8 KB.
+ * (`bound-context.ts`), it stays below 8 KiB: 128 x (8 + 1 + 5 + 8) bytes x 4/3 = 3.8 KB.
  */
 import { ByteReader, DecodeError, readU32 } from "../base/encoding/byte-reader.ts";
 import type { ByteWriter } from "../base/encoding/byte-writer.ts";

@@ -46,12 +46,6 @@ import type { Record } from "./record.ts";
 import type { DottedValue, Entry } from "./siblings.ts";
 import { unmarked } from "./timeline.ts";
 
-/**
- * The maximum number of entries in an imported record. It is twice the cluster's own bound, and such a context still
- * fits into 8 KiB.
- */
-const ENTRIES_MAX = 256;
-
 /** The same limits as for writes. */
 const CONTENT_TYPE_LENGTH_MAX = 256;
 const CONTENT_ENCODING_LENGTH_MAX = 64;
@@ -109,9 +103,8 @@ type LargeOf = (sizeBytes: number, digest: Uint8Array | undefined) => LargeValue
 export function recordFromJson(json: unknown, largeOf?: LargeOf): Record {
   const { v, entries } = members(json, ["v", "entries"]);
   if (v !== 1 && v !== 2) throw new DecodeError(`Cannot read exported key: version ${String(v)}`);
-  const record = list(entries, "entries", ENTRIES_MAX).map((entry) =>
-    entryFromJson(entry, largeOf),
-  );
+  // A restore takes whatever a cluster can hold, so only the length of a line limits the entries.
+  const record = list(entries, "entries", Infinity).map((entry) => entryFromJson(entry, largeOf));
   if (record.length === 0) throw new DecodeError("Cannot read exported key: no entries");
   for (let i = 1; i < record.length; i++)
     if (record[i - 1]!.actor >= record[i]!.actor) throw wrong("entries", "sorted by actor");

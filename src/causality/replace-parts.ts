@@ -63,15 +63,16 @@ export function replaceParts(before: Record, json: string, setting: ReplaceSetti
 
 /**
  * A replacement wins against all that it has seen, even one from a clock that is far ahead. The writer's clock does not
- * follow that one, and so cannot keep such counters unique, nor those of an earlier rank. They get an incarnation of
- * their own instead.
+ * follow that one, so only a record that has all the writer's dots keeps such counters unique. A fallback node gives
+ * them an incarnation of their own instead, which stays in the version vector.
  */
 function firstDot(
   before: Record,
-  { actor, counter, rank = counter }: ReplaceSetting,
+  { actor, counter, holder, rank = counter }: ReplaceSetting,
 ): { readonly actor: Actor; readonly counter: number } {
   const first = Math.max(rank, (winnerOf(before)?.counterMax ?? 0) + 1);
-  if (first === counter) return { actor: initialActorOf(actor, "whole"), counter };
+  if (first <= counter || holder === actor)
+    return { actor: initialActorOf(actor, "whole"), counter: first };
   const once = joinActor(nodeOf(actor), counter % 2 ** 31);
   return { actor: initialActorOf(once, "whole"), counter: first };
 }

@@ -16,7 +16,7 @@
  * This module is generic in the payload, except for the choice between two payloads of one dot.
  */
 import { assert } from "../base/assert.ts";
-import type { Actor } from "./actor.ts";
+import { type Actor, findByActor } from "./actor.ts";
 import { type CausalContext, type ContextEntry, counterOf, covers } from "./causal-context.ts";
 import { withoutLosers } from "./initial-parts.ts";
 import { type Payload, hasWriteId, withWriteIdOf } from "./payload.ts";
@@ -194,8 +194,7 @@ export function knowsAll<P>(a: Siblings<P>, b: Siblings<P>): boolean {
 }
 
 export function entryOf<P>(state: Siblings<P>, actor: Actor): Entry<P> | undefined {
-  for (const entry of state) if (entry.actor === actor) return entry;
-  return undefined;
+  return findByActor(state, actor);
 }
 
 export function valueCount<P>(state: Siblings<P>): number {

@@ -2,9 +2,9 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { base64url, fromBase64url } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";
-import { type Actor, joinActor } from "../../src/causality/actor.ts";
+import { joinActor } from "../../src/causality/actor.ts";
 import { CONTEXT_TOKEN_CHARACTERS_MAX, ContextTokens } from "../../src/causality/context-token.ts";
-import { RECORD_ENTRIES_MAX, boundEntries } from "../../src/causality/bound-entries.ts";
+import { CONTEXT_ENTRIES_MAX, boundContext } from "../../src/causality/bound-context.ts";
 import { contextOf } from "../../src/causality/siblings.ts";
 import { arbitraryActor, arbitraryRecord } from "../support/models/arbitrary-record.ts";
 
@@ -88,8 +88,8 @@ test("no changed bit of a token is accepted", () => {
   }
 });
 
-test("a context of as many entries as a record may have fits into 8 KiB", () => {
-  const entries = Array.from({ length: RECORD_ENTRIES_MAX }, (_, i) => ({
+test("a context of as many entries as it may have fits into 8 KiB", () => {
+  const entries = Array.from({ length: CONTEXT_ENTRIES_MAX }, (_, i) => ({
     actor: joinActor(i.toString(16).padStart(16, "0"), 0xffffffff),
     counter: Number.MAX_SAFE_INTEGER - i,
   }));
@@ -98,28 +98,13 @@ test("a context of as many entries as a record may have fits into 8 KiB", () => 
   );
 });
 
-test("above the bound only the oldest retired incarnations without values are folded", () => {
-  const node = "00000000000000a1";
-  const entry = (incarnation: number, values: { counter: number; payload: string }[] = []) => ({
-    actor: joinActor(node, incarnation) as Actor,
-    counterMax: 10 + incarnation,
-    values,
-  });
-  const state = Array.from({ length: RECORD_ENTRIES_MAX + 2 }, (_, i) =>
-    i === 0 ? entry(0, [{ counter: 5, payload: "live" }]) : entry(i),
-  );
-  const bounded = boundEntries(state);
-  expect(bounded.length).toBe(RECORD_ENTRIES_MAX);
-  expect(bounded[0]).toBe(state[0]!);
-  expect(bounded.slice(1)).toEqual(state.slice(3));
-  expect(boundEntries(bounded)).toBe(bounded);
-});
-
-test("entries of different nodes are never folded", () => {
-  const state = Array.from({ length: RECORD_ENTRIES_MAX + 5 }, (_, i) => ({
+test("above the bound a context omits only the oldest actors without values", () => {
+  const state = Array.from({ length: CONTEXT_ENTRIES_MAX + 2 }, (_, i) => ({
     actor: joinActor(i.toString(16).padStart(16, "0"), 1),
-    counterMax: 1,
-    values: [],
+    counterMax: 1000 - i,
+    values: i === CONTEXT_ENTRIES_MAX + 1 ? [{ counter: 5, payload: "live" }] : [],
   }));
-  expect(boundEntries(state)).toEqual(state);
+  const bounded = boundContext(contextOf(state), state);
+  expect(bounded).toEqual(contextOf(state.toSpliced(CONTEXT_ENTRIES_MAX - 1, 2)));
+  expect(boundContext(bounded, state)).toBe(bounded);
 });

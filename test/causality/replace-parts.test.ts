@@ -167,6 +167,13 @@ describe("a replacement", () => {
     expect(encodeState(merge(first, second))).toEqual(encodeState(merge(second, first)));
   });
 
+  test("adds no actor each time that it follows one from a clock far ahead", () => {
+    let record = patch([], { replace: { by: "ahead" } }, { actor: B, counter: 1e12 });
+    for (let n = 1; n <= 1000; n++)
+      record = merge(record, patch(record, { replace: { n } }, { counter: 10 * n, holder: A }));
+    expect([read(record), record.length]).toEqual([{ n: 1000 }, 4]);
+  });
+
   test("that has lost stays away after the key was deleted", () => {
     const loser = patch([], { replace: { roles: ["admin"] } }, { actor: B, counter: 10 });
     const winner = patch([], { replace: { name: "Ann" } }, { counter: 20 });

@@ -4,6 +4,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import type { WriteRequest } from "../../../src/quorum/operation.ts";
 import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
+import { lengthenVector } from "../../support/long-vector.ts";
 import {
   type Changes,
   ScriptedCluster,
@@ -99,6 +100,16 @@ export const CONDITION_SCENES: Record<string, () => void> = {
     const nodes = formed();
     nodes[0].patch("k", { increment: 1 });
     race(nodes, writeOf("patch", ifUnchanged(nodes[0])));
+  },
+  "only one of two writes to a key with a thousand actors succeeds"() {
+    for (const kind of ["put", "delete", "patch"] as const) {
+      const nodes = formed();
+      const [a] = nodes;
+      if (kind === "patch") a.patch("k", { replace: 1 });
+      else a.put("k", "old");
+      lengthenVector(a.cluster.sim, "demo", "k");
+      race(nodes, writeOf(kind, ifUnchanged(a)));
+    }
   },
   "the coordinator of a retry does not count itself beside a rival"() {
     const [a, b, c] = formed();

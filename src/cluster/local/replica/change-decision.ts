@@ -3,7 +3,6 @@
  * keeps a PUT from turning a CRDT into a plain value.
  */
 import { HutchError } from "../../../base/errors.ts";
-import { boundEntries } from "../../../causality/bound-entries.ts";
 import type { CausalContext } from "../../../causality/causal-context.ts";
 import { type Change, decodeChange } from "../../../causality/change.ts";
 import { WRITE_AS_CRDT, changeParts, wrongType } from "../../../causality/change-parts.ts";
@@ -88,7 +87,7 @@ function changed(before: Record, request: WriteRequest, setting: UpdateSetting):
   const after = withListKept(before, updated, actor, setting.settledHlc);
   refuseGrowth(before, after, properties);
   return {
-    after: boundEntries(after),
+    after,
     counter: entryOf(after, actor)!.counterMax,
     // The response shows the writer the resulting value.
     seen: contextOf(after),

@@ -7,6 +7,7 @@
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { type Actor, dotText } from "../../../causality/actor.ts";
+import { boundContext } from "../../../causality/bound-context.ts";
 import { EMPTY_CONTEXT } from "../../../causality/causal-context.ts";
 import type { ContextTokens } from "../../../causality/context-token.ts";
 import { distinctValues, isDead } from "../../../causality/distinct.ts";
@@ -123,7 +124,7 @@ export class KeyAnswer implements ReadResult {
       return tokens.encodeSingle(fingerprint, single.actor, single.counter, single.payload.hlc);
     // A write with a context that covers nothing spares the values that were stored since.
     if (record === undefined) return tokens.encode(fingerprint, EMPTY_CONTEXT, 0);
-    return tokens.encode(fingerprint, contextOf(record), maxHlc(record));
+    return tokens.encode(fingerprint, boundContext(contextOf(record), record), maxHlc(record));
   }
 
   get etag(): string {

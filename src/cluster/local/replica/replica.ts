@@ -26,6 +26,7 @@ import {
   isAbridged,
 } from "../../../causality/abridged-record.ts";
 import { decodeChange } from "../../../causality/change.ts";
+import { boundContext } from "../../../causality/bound-context.ts";
 import { counterOf } from "../../../causality/causal-context.ts";
 import type { DecodedContext } from "../../../causality/context-token.ts";
 import { type Attempt, ONLY_ATTEMPT, withoutDuplicates } from "../../../causality/duplicates.ts";
@@ -336,7 +337,10 @@ export class Replica {
     // A write may have taken several dots.
     this.clock.last = Math.max(this.clock.last, counter);
     const isUnused = request.isContextUnused === true && retryKey === undefined;
-    const context = isUnused ? "" : this.answers.tokens.encode(place.fingerprint, seen, seenHlc);
+    const { tokens } = this.answers;
+    const context = isUnused
+      ? ""
+      : tokens.encode(place.fingerprint, boundContext(seen, after), seenHlc);
     // The response waits for the sync, so it must not point into storage. The new value belongs to the request.
     const isOwned = request.kind === "patch" && stored !== undefined;
     const record = isOwned ? after : ownedRecord(after, request.value);

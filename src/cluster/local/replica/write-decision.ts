@@ -14,7 +14,6 @@
  * `change-decision.ts`.
  */
 import type { Actor } from "../../../causality/actor.ts";
-import { boundEntries, RECORD_ENTRIES_MAX } from "../../../causality/bound-entries.ts";
 import {
   type CausalContext,
   counterOf,
@@ -93,7 +92,7 @@ function isOnlyOwn(
   { kind, expiry }: WriteRequest,
   { properties, context, actor, attempt }: WriteSetting,
 ): boolean {
-  if (context !== undefined || before.length > RECORD_ENTRIES_MAX) return false;
+  if (context !== undefined) return false;
   if (attempt?.isRepeat === true || knowsOfDuplicates(before)) return false;
   if (before.length === 0) return true;
   const only = onlyPayloadOf(before);
@@ -142,7 +141,7 @@ export function decideAny(
   const counter = setting.counter + (memo.length === 0 ? 0 : 1);
   const remembering =
     memo.length === 0 ? kept : append(kept, actor, setting.counter, memoPayload(memo, hlc));
-  const after = boundEntries(withoutDuplicates(append(remembering, actor, counter, payload)));
+  const after = withoutDuplicates(append(remembering, actor, counter, payload));
   const isBlind = isBlindPut(request, setting);
   return {
     after,

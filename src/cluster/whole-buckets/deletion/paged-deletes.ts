@@ -10,7 +10,6 @@
  * made since the read therefore stops the deletion, and a later one follows the tombstone.
  */
 import type { Actor } from "../../../causality/actor.ts";
-import { boundEntries } from "../../../causality/bound-entries.ts";
 import { knowsOfDuplicates } from "../../../causality/duplicates.ts";
 import { hasManifest } from "../../../causality/large-value.ts";
 import { tombstone } from "../../../causality/payload.ts";
@@ -78,7 +77,7 @@ export class PagedDeletes {
     const counter = data.replica.clock.tick(time.trusted.nowMsForWrite(), newestTick(held));
     const vector = held.map(({ actor, counterMax }) => ({ actor, counterMax, values: [] }));
     this.#actor ??= new NativeActors(this.#node).newRewriter();
-    return boundEntries(append(vector, this.#actor, counter, tombstone(counter)));
+    return append(vector, this.#actor, counter, tombstone(counter));
   }
 
   async #spread(place: KeyPlace, state: Record): Promise<boolean> {
