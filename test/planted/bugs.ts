@@ -8,6 +8,7 @@
  */
 
 import { ABSENCES } from "./absence-bugs.ts";
+import { AGE_BUGS } from "./age-bugs.ts";
 import { WHOLE_VALUE_BUGS } from "./whole-value-bugs.ts";
 import { CLIENT } from "./client-bugs.ts";
 import { FULL_DISK_BUGS } from "./full-disk-bugs.ts";
@@ -826,6 +827,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...TRIMMING,
   ...BLOB_BUGS,
   ...WHOLE_VALUE_BUGS,
+  ...AGE_BUGS,
   ...STAGES,
   ...CLIENT,
 ];
