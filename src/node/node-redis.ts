@@ -28,7 +28,6 @@ export function respNodeOf(config: Config, services: HttpServices, cursors: Scan
     world,
     openRuns: new OpenRuns(),
     turnEnd: new TurnEnd(clock),
-    stalls: services.kv.lateWrites,
     buckets,
     memory: services.memory,
     keyspace: new Keyspace(world, buckets),

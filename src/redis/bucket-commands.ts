@@ -40,6 +40,9 @@ import { type LeavingClient, PacedCommands } from "./limits/paced-commands.ts";
 import { PacedReads, type ReadGuard } from "./limits/paced-reads.ts";
 import { CommandError, CrossSlot, Failure, OK, REPLY_BYTES_MAX, type Reply } from "./reply.ts";
 import { type Entry, Room, WritesElsewhere } from "./limits/room.ts";
+import { Attendance } from "./attendance.ts";
+import type { Stalls } from "./connection/stall-watch.ts";
+import { type Found, type Take, limitedTo, readInto } from "./read-keys.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
 import type { Scripts } from "./scripts.ts";
 import { type StoredEntry, entryOf, visibleOf } from "./values/stored-entry.ts";
@@ -68,8 +71,15 @@ export interface CommandStore {
     /** True if a delete would be allowed and would find nothing, as far as that shows without a wait. */
     needsNoDelete?(bucket: string, key: Uint8Array): boolean;
     read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
-    write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
+    /** @param senders of the commands that the write carries */
+    write(
+      bucket: string,
+      key: Uint8Array,
+      request: WriteRequest,
+      senders?: readonly Attendance[],
+    ): Promise<WriteResult>;
   };
+  readonly lateWrites: Stalls;
   readonly listings: { list(bucket: string, request: ListRequest): Promise<ListPage> };
   readonly buckets: {
     /** Effective properties; any well-formed name works. */
@@ -105,8 +115,6 @@ const KEY_BYTES_MAX = 1024;
 const COPY = /\bcopy\b/i;
 /** The limit for the values that travel with a write to the node that runs it. */
 export const CARRIED_BYTES_MAX = 16 * 1024 * 1024;
-/** Keys of one command that wait for their read at the same time. */
-const READS_AT_ONCE = 1024;
 /** A smaller collection is decoded within a millisecond or two. */
 const SLOW_COLLECTION_BYTES = 64 * 1024;
 const SHORT_STRING_BYTES = 64 * 1024;
@@ -123,16 +131,6 @@ const FREE_WORK_MAX = 5000;
 const COUNTING_COMMAND = /^(?:incr|decr)(?:by)?$/i;
 const BY_COMMAND = { kind: "command" } as const;
 
-/** Extracts the retained part of a key's visible value. Its bytes are valid only during the call. */
-interface Take<Taken> {
-  (stored: StoredEntry, key: string, etag: string | undefined): Taken;
-  /** The same, if that takes no time or memory to speak of. */
-  readonly atNoCost?: (stored: StoredEntry, key: string, etag: string) => Taken | undefined;
-  readonly isValueUnused?: boolean;
-}
-
-type Found<Taken> = Map<string, Taken | undefined>;
-
 export class BucketCommands {
   readonly bucket: string;
   readonly world: CommandWorld;
@@ -141,6 +139,7 @@ export class BucketCommands {
   readonly client: LeavingClient | undefined;
   #reads: PacedReads;
   #commands: PacedCommands;
+  #attendance: Attendance;
   #isQuotaWaived = false;
   #forReply: BucketCommands | undefined;
   /** Set in `forReply`. */
@@ -162,6 +161,11 @@ export class BucketCommands {
     this.client = client;
     this.#reads = new PacedReads(world.guard);
     this.#commands = new PacedCommands(world.clock, bucket, client);
+    this.#attendance = new Attendance(client, world.clock.monoMs());
+  }
+
+  get attendance(): Attendance {
+    return this.#attendance;
   }
 
   /** The number of this client's reads that run at once, which is low after a large value. */
@@ -173,6 +177,13 @@ export class BucketCommands {
   async run(given: readonly string[]): Promise<Reply> {
     const parsed = knownCommand(given);
     return parsed.command.isWrite ? this.write(parsed, given) : this.read(parsed);
+  }
+
+  /** For one command or transaction of several steps, which runs to its end once it has stored one. */
+  forSteps(attendance = this.#attendance.forSteps()): BucketCommands {
+    const steps = this.#withSamePace(this.client);
+    steps.#attendance = attendance;
+    return steps;
   }
 
   /** For the steps that complete or undo a move between keys, whose refusal would lose data. */
@@ -189,8 +200,8 @@ export class BucketCommands {
     return this.#forReply;
   }
 
-  #withSamePace(): BucketCommands {
-    const other = new BucketCommands(this.world, this.bucket, this.caller, this.channels);
+  #withSamePace(client?: LeavingClient): BucketCommands {
+    const other = new BucketCommands(this.world, this.bucket, this.caller, this.channels, client);
     other.#reads = this.#reads;
     other.#commands = this.#commands;
     return other;
@@ -339,7 +350,10 @@ export class BucketCommands {
     const outcome = decodeOutcome(result);
     if (!("replies" in outcome)) throw new WritesElsewhere(outcome.elsewhere);
     const whole = outcome.replies[0]!;
-    if (!isPlain && whole === null) return { reply: undefined, context };
+    if (!isPlain && whole === null) {
+      this.#attendance.noteUnstored();
+      return { reply: undefined, context };
+    }
     const reply: Reply = !isPlain && Array.isArray(whole) ? whole[0] : whole;
     if (reply instanceof Failure) throw new CommandError(reply.text);
     return { reply, context };
@@ -396,9 +410,14 @@ export class BucketCommands {
    * Returns answers for as many leading commands as fit into one turn of the coordinator, and write the same key. The
    * caller has called `expectAllowed` for each.
    *
-   * @throws WritesElsewhere
+   * @param senders of the commands that write, if they may be of several clients
+   * @throws WritesElsewhere, LateRefusal
    */
-  async mintTogether(keys: readonly string[], commands: Commands): Promise<readonly Answer[]> {
+  async mintTogether(
+    keys: readonly string[],
+    commands: Commands,
+    senders?: readonly Attendance[],
+  ): Promise<readonly Answer[]> {
     const tried = new Set<string>();
     let key = keys[0] ?? "";
     while (!tried.has(key)) {
@@ -406,7 +425,7 @@ export class BucketCommands {
       const others = keys.length > 1 ? await this.#othersThan(key, keys, commands) : [];
       const isChecked = others.length > 0 && commands[0]![0] === "EVAL";
       const sent = isChecked ? [...others, ASKS_FOR_BASIS] : others;
-      const outcome = await this.#call({ key, commands, others: sent });
+      const outcome = await this.#call({ key, commands, others: sent }, senders);
       if ("replies" in outcome) return this.#confirmed({ key, commands, others }, keys, outcome);
       key = outcome.elsewhere;
     }
@@ -442,20 +461,27 @@ export class BucketCommands {
     );
   }
 
-  async #call(call: Call): Promise<Outcome> {
+  async #call(call: Call, senders?: readonly Attendance[]): Promise<Outcome> {
     const value = encodeCall(call);
-    const { result } = await this.#rewrite(call.key, value, call.commands);
+    const { result } = await this.#rewrite(call.key, value, call.commands, senders);
     return decodeOutcome(result);
   }
 
   /** @param call the encoded `commands` */
-  #rewrite(key: string, call: Uint8Array, commands: Commands): Promise<WriteResult> {
+  #rewrite(
+    key: string,
+    call: Uint8Array,
+    commands: Commands,
+    senders?: readonly Attendance[],
+  ): Promise<WriteResult> {
     const bytes = this.#writableKeyOf(key);
     const write = (isOnlyForSmall: boolean): Promise<WriteResult> =>
-      this.#write(bytes, call, DEFAULT_EXPIRY, BY_COMMAND, "", isOnlyForSmall).then((result) => {
-        this.caller.addCost?.(costOfCommand(result, namesInWrite(commands) === undefined));
-        return result;
-      });
+      this.#write(bytes, call, DEFAULT_EXPIRY, BY_COMMAND, isOnlyForSmall, senders).then(
+        (result) => {
+          this.caller.addCost?.(costOfCommand(result, namesInWrite(commands) === undefined));
+          return result;
+        },
+      );
     if (commands.every(isCount)) return write(false);
     const storedBytes = this.world.store.keys.storedBytes?.(this.bucket, bytes) ?? 0;
     return this.#commands.run(storedBytes + call.length, write);
@@ -486,7 +512,7 @@ export class BucketCommands {
   #put(words: Words, expiry: Expiry): Promise<Reply> {
     const value = bytesOfText(words.text(1));
     const key = this.#writableKeyOf(words.text(0));
-    return this.#write(key, value, expiry, NO_CONDITION, "").then(() => OK);
+    return this.#write(key, value, expiry, NO_CONDITION).then(() => OK);
   }
 
   /** Returns synchronously if each read does. */
@@ -597,8 +623,8 @@ export class BucketCommands {
     value: Uint8Array,
     expiry: Expiry,
     condition: Condition,
-    contentType: string,
     isOnlyForSmall = false,
+    senders: readonly Attendance[] = [this.#attendance],
   ): Promise<WriteResult> {
     this.caller.requirePrefix(key, true);
     const { consistency, timeoutMs } = this.#options(
@@ -606,7 +632,7 @@ export class BucketCommands {
     );
     const request = emptyWrite("put", consistency, timeoutMs);
     request.value = value;
-    request.contentType = contentType;
+    request.contentType = "";
     request.expiry = expiry;
     request.condition = condition;
     request.isOnlyForSmall = isOnlyForSmall;
@@ -614,7 +640,9 @@ export class BucketCommands {
     // `SET` replaces a value of any type.
     request.replacesCrdt = condition === NO_CONDITION;
     if (this.#isQuotaWaived) request.isQuotaWaived = true;
-    const written = this.#reads.write(() => this.world.store.keys.write(this.bucket, key, request));
+    const written = this.#reads.write(() =>
+      this.world.store.keys.write(this.bucket, key, request, senders),
+    );
     if (condition.kind !== "command") this.caller.addCost?.(costOfBytes(value.length));
     return written;
   }
@@ -641,35 +669,9 @@ export class BucketCommands {
   }
 }
 
-async function readInto<Taken>(
-  found: Found<Taken>,
-  keys: readonly string[],
-  read: (key: string) => Taken | undefined | Promise<Taken | undefined>,
-): Promise<Found<Taken>> {
-  for (let at = 0; at < keys.length; at += READS_AT_ONCE) {
-    const some = keys.slice(at, at + READS_AT_ONCE);
-    // Each read is wrapped in a promise: if one is refused at once, later failures of the others must still be handled.
-    const taken = await Promise.all(some.map(async (key) => read(key)));
-    for (const [index, key] of some.entries()) found.set(key, taken[index]);
-  }
-  return found;
-}
-
 /** Such a command writes only a number, so it needs no pacing. */
 function isCount(words: readonly string[]): boolean {
   return COUNTING_COMMAND.test(words[0] ?? "");
-}
-
-/** Refuses a command on several keys as soon as it has read too much. */
-function limitedTo<Taken>(bytesMax: number, take: Take<Taken>): Take<Taken> {
-  let bytes = 0;
-  return (stored, key, etag) => {
-    bytes += stored.bytes.length;
-    if (bytes <= bytesMax) return take(stored, key, etag);
-    throw new CommandError(
-      `ERR Cannot read more than ${bytesMax} bytes of values in one command; request fewer keys`,
-    );
-  };
 }
 
 /** For a call that only reads the value. */

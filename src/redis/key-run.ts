@@ -14,6 +14,7 @@
  *   - a command that cannot run fails alone; where the write itself fails, all that it carries do
  */
 import { HutchError } from "../base/errors.ts";
+import { LateRefusal } from "./attendance.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import type { Parsed } from "./commands/command-table.ts";
 import { Abandoned } from "./limits/meter.ts";
@@ -91,7 +92,14 @@ export class KeyRun {
 
   async #runAll(): Promise<void> {
     let left = this.#steps.filter((step) => this.#mayRun(step));
-    while (left.length > 0) left = left.slice(await this.#runSome(left));
+    while (left.length > 0) {
+      try {
+        left = left.slice(await this.#runSome(left));
+      } catch (thrown) {
+        if (!(thrown instanceof LateRefusal)) throw thrown;
+        left = withoutLate(left, thrown);
+      }
+    }
   }
 
   #mayRun({ bucket, parsed, given, answer }: Step): boolean {
@@ -104,17 +112,18 @@ export class KeyRun {
     }
   }
 
-  /** Runs some leading `steps`, and returns their number. */
+  /** Runs some leading `steps`, and returns their number. @throws LateRefusal */
   async #runSome(steps: readonly Step[]): Promise<number> {
     if (steps.length === 1) {
       await this.#runAlone(steps[0]!);
       return 1;
     }
-    const writer = steps.find(({ parsed }) => parsed?.command.isWrite !== false);
+    const writer = steps.find(mayWrite);
     try {
       if (writer === undefined) return await this.#read(steps);
       return await this.#mint(steps, writer);
     } catch (thrown) {
+      if (thrown instanceof LateRefusal) throw thrown;
       if (this.keys.length > 1 && mayBeOfWrittenKey(thrown))
         return this.#runSome(steps.slice(0, 1));
       if (mayBeOfOne(thrown)) return this.#runSome(steps.slice(0, steps.length >> 1));
@@ -135,8 +144,21 @@ export class KeyRun {
   /** Each client is authorised for its own commands, so any client that may write will do. */
   async #mint(steps: readonly Step[], { bucket }: Step): Promise<number> {
     const commands = steps.map(({ given }) => given);
-    return settleFirst(steps, await bucket.mintTogether(this.keys, commands));
+    const senders = new Set(steps.filter(mayWrite).map((step) => step.bucket.attendance));
+    return settleFirst(steps, await bucket.mintTogether(this.keys, commands, [...senders]));
   }
+}
+
+function mayWrite({ parsed }: Step): boolean {
+  return parsed?.command.isWrite !== false;
+}
+
+/** Refuses the writes of the clients that have left, and returns the other steps. */
+function withoutLate(steps: readonly Step[], refusal: LateRefusal): Step[] {
+  const isLate = (step: Step): boolean =>
+    mayWrite(step) && refusal.senders.has(step.bucket.attendance);
+  for (const { answer } of steps.filter(isLate)) answer.reject(refusal);
+  return steps.filter((step) => !isLate(step));
 }
 
 /** How many replies there were. */

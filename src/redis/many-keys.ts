@@ -6,6 +6,7 @@
 import { kindOf as bucketKindOf } from "../quorum/bucket-kind.ts";
 import { FIRST_PAGE, type ListRequest, type ListedKey } from "../quorum/operation.ts";
 import { wholePage } from "../quorum/whole-page.ts";
+import { Attendance } from "./attendance.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
 import { MANY } from "./commands/command.ts";
@@ -51,7 +52,7 @@ async function each(keys: Iterable<string>, run: (key: string) => Promise<Reply>
 }
 
 function rename(bucket: BucketCommands, words: Words, mayReplace: boolean): Promise<Reply> {
-  return new Rename(bucket, words.text(0), words.text(1), mayReplace).run();
+  return new Rename(bucket.forSteps(), words.text(0), words.text(1), mayReplace).run();
 }
 
 interface Selection {
@@ -197,7 +198,9 @@ async function flush(bucket: BucketCommands, words: Words): Promise<Reply> {
   await bucket.caller.audited("flush", async () => {
     expectClient(bucket);
     if (bucketKindOf(store.buckets.properties(bucket.bucket)).name === "cache")
-      await store.buckets.flushCache(bucket.bucket);
+      await Attendance.write(store.lateWrites, [bucket.attendance], () =>
+        store.buckets.flushCache(bucket.bucket),
+      );
     else
       for await (const keys of pagesOf(bucket, "*", { withHidden: true }))
         await deleteListed(bucket, keys);
@@ -228,12 +231,14 @@ async function manageScripts({ world, caller }: BucketCommands, words: Words): P
 }
 
 function deleteEach(bucket: BucketCommands, keys: readonly string[]): Promise<number> {
-  return each(keys, (key) => bucket.run(["DEL", key]));
+  const steps = bucket.forSteps();
+  return each(keys, (key) => steps.run(["DEL", key]));
 }
 
 async function setEach(bucket: BucketCommands, words: Words): Promise<Reply> {
   const texts = new Map(words.pairsFrom(0));
-  await each(texts.keys(), (key) => bucket.run(["SET", key, texts.get(key)!]));
+  const steps = bucket.forSteps();
+  await each(texts.keys(), (key) => steps.run(["SET", key, texts.get(key)!]));
   return OK;
 }
 

@@ -60,9 +60,10 @@ export async function moveMember(bucket: BucketCommands, words: Words): Promise<
   if ((await bucket.run(["SCARD", source])) === 0) return 0;
   // Refuses a target of another type, also where there is nothing to move.
   await bucket.run(["SCARD", target]);
-  const [expiry, count] = await take(bucket, source, ["SREM", source, member]);
+  const steps = bucket.forSteps();
+  const [expiry, count] = await take(steps, source, ["SREM", source, member]);
   if (count === 0) return 0;
-  await addOrPutBack(bucket, ["SADD", target, member], [source, "SADD", member, expiry]);
+  await addOrPutBack(steps, ["SADD", target, member], [source, "SADD", member, expiry]);
   return 1;
 }
 
@@ -90,9 +91,10 @@ async function moveBetweenLists(
   if ((await bucket.run(["LLEN", source])) === 0) return null;
   // Refuses a target of another kind before anything is taken.
   await bucket.run(["LLEN", target]);
-  const [expiry, item] = await take(bucket, source, [from.pop, source]);
+  const steps = bucket.forSteps();
+  const [expiry, item] = await take(steps, source, [from.pop, source]);
   if (typeof item !== "string") return item;
-  await addOrPutBack(bucket, [to.push, target, item], [source, from.push, item, expiry]);
+  await addOrPutBack(steps, [to.push, target, item], [source, from.push, item, expiry]);
   return item;
 }
 

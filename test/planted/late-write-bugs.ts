@@ -27,6 +27,20 @@ export const LATE_WRITE_BUGS: readonly PlantedBug[] = [
     "this.isWaiting = this.hasOldInput = true;",
     "this.isWaiting = true;",
   ),
+  foundIn("a queued command whose client has left is not run, siblings")(
+    "late-queued-command-runs",
+    "A Redis write that has waited behind another one through a stall runs although its client has left.",
+    "redis/attendance",
+    "if (senders.some(isLate))",
+    "if (senders.length < 0)",
+  ),
+  foundIn("a command that has stored a step runs to its end")(
+    "late-command-ends-halfway",
+    "A Redis command of several steps is dropped after a stall although it has stored one.",
+    "redis/attendance",
+    "sender.#stepCount++;",
+    "",
+  ),
   foundIn("a large value whose client has left is not written")(
     "late-upload-runs",
     "An upload that outlasts the time after a stall is written although its client has left.",

@@ -39,9 +39,15 @@ class TestClient {
         this.order.push("written");
       },
     });
-    const store = { keys, buckets: { properties: () => ({ valueBytesMax: VALUE.length }) } };
+    const lateWrites = { recentStall: () => 0 };
+    const store = {
+      keys,
+      lateWrites,
+      buckets: { properties: () => ({ valueBytesMax: VALUE.length }) },
+    };
     const clock = {
       wallMs: () => 0,
+      monoMs: () => 0,
       sleep: () => Promise.resolve(),
       after: () => ({ cancel() {} }),
     };
@@ -59,7 +65,6 @@ class TestClient {
       },
       openRuns: new OpenRuns(),
       turnEnd: new TurnEnd(clock),
-      stalls: { recentStall: () => 0 },
       buckets: ["app", "other"],
       commandBytesMax: 2 * VALUE.length,
       wantsToken: false,

@@ -7,6 +7,7 @@
 import { attempt } from "../../base/errors.ts";
 import { expectWritable } from "../../quorum/read-only.ts";
 import { ANY_VERSION, wordsOfStep } from "../atomic-step.ts";
+import type { Attendance } from "../attendance.ts";
 import type { BucketCommands } from "../bucket-commands.ts";
 import {
   type Parsed,
@@ -141,7 +142,7 @@ export class CommandQueue {
 
   /**
    * Runs `work` after the earlier commands on the given keys of each queue, and before later ones. `work` sends its own
-   * commands through the queues that `inner` returns.
+   * commands through the queues that `inner` returns, as the steps of one command.
    */
   static reserve<Result>(
     keysOf: ReadonlyMap<CommandQueue, readonly string[] | undefined>,
@@ -157,8 +158,14 @@ export class CommandQueue {
           });
         }),
     );
+    let attendance: Attendance | undefined;
+    const buckets = new Map<CommandQueue, BucketCommands>();
+    for (const queue of keysOf.keys()) {
+      attendance ??= queue.#bucket.attendance.forSteps();
+      buckets.set(queue, queue.#bucket.forSteps(attendance));
+    }
     const inner = (queue: CommandQueue): CommandQueue =>
-      new CommandQueue(queue.#bucket, queue.#openRuns);
+      new CommandQueue(buckets.get(queue)!, queue.#openRuns); // `work` uses only the reserved queues
     return Promise.all(turns)
       .then(() => work(inner))
       .finally(end.resolve);

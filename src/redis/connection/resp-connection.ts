@@ -5,8 +5,8 @@
  *
  * Invariant: no command waits for admission after its client has closed the connection. It would run late, and could
  * undo a write that was acknowledged meanwhile. It is not dropped either, because some clients send and close. Only a
- * flush stops (`many-keys.ts`), and reads are left out once their replies cannot be sent. Just after a
- * stall of the node, the writes of a client that has closed are refused (`stall-watch.ts`).
+ * flush stops (`many-keys.ts`), and reads are left out once their replies cannot be sent. After a
+ * stall of the node, the writes of a client that has closed are refused (`stall-watch.ts`, `../attendance.ts`).
  */
 import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -32,14 +32,13 @@ import { SYNTAX_ERROR, Words, lengthOf } from "../words.ts";
 import { OpenTransaction, QUEUED, flushAll, isFlushAll } from "./open-transaction.ts";
 import { Pushes, type RespReply, shaped } from "./resp-shapes.ts";
 import { REDIS_VERSION, SERVER_COMMANDS, hasSection } from "./server-commands.ts";
-import { type Stalls, StallWatch } from "./stall-watch.ts";
+import { StallWatch } from "./stall-watch.ts";
 import { subscriberReply } from "../pubsub/subscribe-commands.ts";
 import { Subscriber } from "../pubsub/subscriber.ts";
 
 /** The state that all connections of a node share. */
 export interface RespNode extends DatabaseNode {
   readonly turnEnd: TurnEnd;
-  readonly stalls: Stalls;
   readonly commandBytesMax: number;
   /** Whether commands require `AUTH` first. */
   readonly wantsToken: boolean;
@@ -183,18 +182,18 @@ export class RespConnection implements SocketClient {
   readonly #waits = new AbortController();
   readonly #signal = this.#waits.signal;
   /** Once it is gone, no further reply is sent. */
-  readonly #client: LeavingClient & { isGone: boolean };
+  readonly #client: LeavingClient & { isGone: boolean; heardMs: number };
   /** Why the reader drops the command that is arriving. */
   #dropReason: HutchError | undefined;
 
   constructor(node: RespNode, outlet: SocketOutlet) {
     this.#node = node;
     this.#outlet = outlet;
-    this.#stall = new StallWatch(node.stalls);
+    this.#stall = new StallWatch(node.world.store.lateWrites);
     this.#reader = new CommandReader(UNAUTHENTICATED_LIMITS);
     this.#setAdmitted(!node.wantsToken);
     this.#gate = node.gateOf(outlet.address ?? "");
-    this.#client = { signal: this.#signal, slots: this.#gate.slots, isGone: false };
+    this.#client = { signal: this.#signal, slots: this.#gate.slots, isGone: false, heardMs: 0 };
     this.#databases = new Databases(node, this.#gate, this.#client);
     this.#subscriber = new Subscriber(this.#databases.channels, {
       get isFull() {
@@ -241,6 +240,7 @@ export class RespConnection implements SocketClient {
     if (this.#isEnding) return;
     this.#reader.add(chunk);
     this.#stall.noteInput();
+    this.#client.heardMs = this.#node.world.clock.monoMs();
     this.#gate.received(chunk.length);
     // The socket may hand over any amount in one turn of the loop, before the memory guard is asked.
     if (this.#reader.heldBytes > PIECE_BYTES) this.#setPaused(true);
@@ -468,7 +468,8 @@ export class RespConnection implements SocketClient {
       if (counts !== undefined) expectWords(name, wordCount - 1, counts);
       if (OPEN_COMMANDS.has(name)) return;
       const isLate = this.#stall.hasOldInput && this.#hasInputEnded;
-      if (isLate && !onlyReplies(name) && !this.#isOwn(name)) throw this.#node.stalls.refusal();
+      if (isLate && !onlyReplies(name) && !this.#isOwn(name))
+        throw this.#node.world.store.lateWrites.refusal();
       this.#gate.admit(name);
       if (!UNMETERED.has(name)) this.#hold(bytes);
     } catch (thrown) {

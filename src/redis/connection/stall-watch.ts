@@ -8,6 +8,8 @@ import type { HutchError } from "../../base/errors.ts";
 export interface Stalls {
   /** 0, or the number of a stall that has just ended. */
   recentStall(): number;
+  /** Whether a stall, or the time just after one, has lasted beyond `sinceMs`. */
+  hasStalledSince(sinceMs: number): boolean;
   /** Settles when the closes that have arrived during a stall are known. */
   closesSeen(): Promise<void>;
   /** The error for a write whose client has left. */

@@ -16,6 +16,8 @@ export interface LeavingClient {
   readonly slots?: Slots;
   /** It gets no replies any more. One that has left only for sending still does. */
   readonly isGone?: boolean;
+  /** The arrival of a connection's latest input, monotonic. */
+  readonly heardMs?: number;
 }
 
 type Write = (isOnlyForSmall: boolean) => Promise<WriteResult>;

@@ -161,7 +161,7 @@ test.each(["RENAME a b", "SMOVE a b member"])(
       write: async (...write: unknown[]) => Promise.reject(written.push(write)),
     };
     const store = { keys, buckets: { properties: () => DEFAULT_BUCKET_PROPERTIES } };
-    const world = { store, clock: { wallMs: () => 0 }, random: { u32: () => 0 }, keyBytesMax: 256 };
+    const world = { store, clock: new StillClock(), random: { u32: () => 0 }, keyBytesMax: 256 };
     const requirePrefix = (key: Uint8Array, isWrite: boolean) => {
       if (isWrite && utf8Text(key) === "a") throw new Error("forbidden");
     };

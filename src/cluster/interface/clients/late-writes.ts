@@ -10,7 +10,8 @@
  *
  * The close lies behind the request in the socket, so the runtime reports it a turn or two later. At other times a
  * write neither waits nor looks, so a client may send it and close. A write that has begun before the stall is bounded
- * by its timeout instead (`request/pending-write.ts`).
+ * by its timeout instead (`request/pending-write.ts`). A Redis command that still waits in the node has not begun
+ * (`redis/attendance.ts`).
  */
 import { HutchError } from "../../../base/errors.ts";
 import type { Caller } from "../../../quorum/operation.ts";
@@ -80,8 +81,11 @@ export class LateWrites {
 
   /** For a write that has been prepared since `sinceMs`, which may outlast the time after a stall. */
   expectCallerSince(caller: Caller | undefined, sinceMs: number): void {
-    const hasMetStall = this.#guard !== undefined && sinceMs < this.#guard.afterStallUntilMs;
-    if (hasMetStall && caller?.isGone === true) throw this.refusal();
+    if (this.hasStalledSince(sinceMs) && caller?.isGone === true) throw this.refusal();
+  }
+
+  hasStalledSince(sinceMs: number): boolean {
+    return this.#guard !== undefined && sinceMs < this.#guard.afterStallUntilMs;
   }
 
   /** Its client may never read it, so the log has the first one after each stall. */

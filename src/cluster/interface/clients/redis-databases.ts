@@ -1,8 +1,9 @@
 /**
- * The keys as Redis clients see them. They differ from `KeyRequests` in two ways:
+ * The keys as Redis clients see them. They differ from `KeyRequests` in three ways:
  *
  *   - A write first has the kind of its bucket decided (`bucket-changes/automatic-kind.ts`).
  *   - A command that meets a change of kind waits for it, because Redis clients do not retry.
+ *   - A write may carry the commands of several clients, and looks for each after a stall (`redis/attendance.ts`).
  */
 import { assert } from "../../../base/assert.ts";
 import type {
@@ -14,6 +15,7 @@ import type {
   WriteResult,
 } from "../../../quorum/operation.ts";
 import { strictDefault } from "../../../quorum/parse-consistency.ts";
+import { Attendance } from "../../../redis/attendance.ts";
 import type { CommandStore } from "../../../redis/bucket-commands.ts";
 import { refuseImpossibleWrite } from "../../keys/request/impossible-write.ts";
 import { isKindChanging, kindIsChanging } from "../../local/buckets/bucket-fences.ts";
@@ -23,6 +25,7 @@ import { KeyAnswer } from "../../local/replica/key-state.ts";
 import type { AutomaticKind } from "../../whole-buckets/bucket-changes/automatic-kind.ts";
 import type { BucketRequests } from "./bucket-requests.ts";
 import type { KeyRequests } from "./key-requests.ts";
+import type { LateWrites } from "./late-writes.ts";
 import type { ListingRequests } from "./listing-requests.ts";
 
 /** The pauses of a command that waits for a change of kind. Each is twice the one before. */
@@ -34,22 +37,25 @@ interface Parts {
   readonly listings: ListingRequests;
   readonly buckets: BucketRequests;
   readonly automaticKind: AutomaticKind;
+  readonly lateWrites: LateWrites;
 }
 
 export class RedisDatabases implements CommandStore {
   readonly keys: CommandStore["keys"] = this;
   readonly listings: CommandStore["listings"] = this;
   readonly buckets: BucketRequests;
+  readonly lateWrites: LateWrites;
   readonly #automatic: AutomaticKind;
   readonly #node: LocalNode;
   readonly #keys: KeyRequests;
   readonly #listings: ListingRequests;
 
-  constructor(node: LocalNode, { keys, listings, buckets, automaticKind }: Parts) {
+  constructor(node: LocalNode, { keys, listings, buckets, automaticKind, lateWrites }: Parts) {
     this.#node = node;
     this.#keys = keys;
     this.#listings = listings;
     this.buckets = buckets;
+    this.lateWrites = lateWrites;
     this.#automatic = automaticKind;
   }
 
@@ -89,24 +95,32 @@ export class RedisDatabases implements CommandStore {
     return result;
   }
 
-  write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult> {
+  write(
+    bucket: string,
+    key: Uint8Array,
+    request: WriteRequest,
+    senders: readonly Attendance[] = [],
+  ): Promise<WriteResult> {
     const patiently = (): Promise<WriteResult> =>
       this.#pastChange(bucket, request.timeoutMs, (deadlineMonoMs) =>
-        this.#writeOnceDecided(bucket, key, request, deadlineMonoMs),
+        this.#writeOnceDecided(bucket, key, request, senders, deadlineMonoMs),
       );
     if (!this.#automatic.isDecided(bucket)) return patiently();
-    return new Promise((resolve, reject) =>
-      this.#keys.writes.write(bucket, key, request, {
-        resolve,
-        reject: (thrown) => (isKindChanging(thrown) ? resolve(patiently()) : reject(thrown)),
-      }),
-    );
+    const write = (): Promise<WriteResult> =>
+      new Promise((resolve, reject) =>
+        this.#keys.writes.write(bucket, key, request, {
+          resolve,
+          reject: (thrown) => (isKindChanging(thrown) ? resolve(patiently()) : reject(thrown)),
+        }),
+      );
+    return Attendance.write(this.lateWrites, senders, write);
   }
 
   async #writeOnceDecided(
     bucket: string,
     key: Uint8Array,
     request: WriteRequest,
+    senders: readonly Attendance[],
     deadlineMonoMs: number,
   ): Promise<WriteResult> {
     if (!this.#automatic.isDecided(bucket)) {
@@ -114,7 +128,9 @@ export class RedisDatabases implements CommandStore {
       if (unchanged !== undefined) return unchanged;
       await this.#automatic.decide(bucket, deadlineMonoMs);
     }
-    return this.#keys.write(bucket, key, this.#forKind(bucket, request));
+    return Attendance.write(this.lateWrites, senders, () =>
+      this.#keys.write(bucket, key, this.#forKind(bucket, request)),
+    );
   }
 
   /**
