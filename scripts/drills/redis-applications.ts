@@ -11,6 +11,8 @@
  *
  * The name `failures` stands for the table of `redis-failures.ts`. It also needs redis-py 4 (Debian 12's python3-redis,
  * or the interpreter in `PYTHON_WITH_REDIS_4`), and redis-rb 5 with its dependencies in the load path `REDIS_RB_5`.
+ * `PHP_WITH_REDIS_5` and `PHP_WITH_REDIS_6` name a PHP with each phpredis. Debian 12 has the first, and Debian 13 has
+ * the second and redis-rb 5.
  */
 import { join } from "node:path";
 import { type ClusterProcess, withCluster } from "../../test/harness/node-process.ts";

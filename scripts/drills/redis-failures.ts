@@ -30,22 +30,30 @@ export const GO_RUN: readonly string[] = [
 ];
 const PYTHON_4 = process.env["PYTHON_WITH_REDIS_4"] ?? "/usr/bin/python3";
 const RUBY_5 = ["env", `RUBYLIB=${process.env["REDIS_RB_5"] ?? ""}`, "ruby"];
+const PHP_5 = process.env["PHP_WITH_REDIS_5"] ?? "php";
+const PHP_6 = process.env["PHP_WITH_REDIS_6"] ?? "php";
 
 const CLIENTS: Readonly<Record<string, readonly string[]>> = {
   ioredis: ["node", "push.js", "ioredis"],
   "node-redis": ["node", "push.js", "redis"],
   "node-redis 4": ["node", "push.js", "redis-4"],
-  redigo: [...GO_RUN, "push.go"],
+  redigo: [...GO_RUN, "push.go", "pipeline"],
+  "redigo that awaits each reply": [...GO_RUN, "push.go", "await"],
   "redis-py": [PYTHON, "push.py", "multi"],
   "redis-py with WATCH": [PYTHON, "push.py", "watch"],
   "redis-py 4": [PYTHON_4, "push.py", "multi"],
   "redis-py 4 with WATCH": [PYTHON_4, "push.py", "watch"],
+  "redis-py 4 with WATCH, split before EXEC": [PYTHON_4, "push.py", "split"],
   "redis-rb 4": ["ruby", "push.rb", "4", "multi"],
   "redis-rb 4 in a pipeline": ["ruby", "push.rb", "4", "pipeline"],
   "redis-rb 5": [...RUBY_5, "push.rb", "5", "multi"],
   "redis-rb 5 in a pipeline": [...RUBY_5, "push.rb", "5", "pipeline"],
-  phpredis: ["php", "push.php", "multi"],
-  "phpredis in a pipeline": ["php", "push.php", "pipeline"],
+  "phpredis 5": [PHP_5, "push.php", "5", "multi"],
+  "phpredis 5 with WATCH": [PHP_5, "push.php", "5", "watch"],
+  "phpredis 5 in a pipeline": [PHP_5, "push.php", "5", "pipeline"],
+  "phpredis 6": [PHP_6, "push.php", "6", "multi"],
+  "phpredis 6 with WATCH": [PHP_6, "push.php", "6", "watch"],
+  "phpredis 6 in a pipeline": [PHP_6, "push.php", "6", "pipeline"],
 };
 
 interface Failure {
@@ -126,10 +134,13 @@ async function connected(command: readonly string[], url: string): Promise<() =>
 
 async function passes(cluster: ClusterProcess, url: string, failure: Failure): Promise<boolean> {
   const { itemBytes = 1, allowed } = failure;
+  const keyOf = (name: string): string => `${failure.name}/${name}`;
+  // One at a time, and before the programs start, so that no `WATCH` fails on a slow machine.
+  for (const name of Object.keys(CLIENTS))
+    await ask(cluster, ["EVAL", FIRST_ITEM, "1", keyOf(name), "x".repeat(itemBytes)]);
   const clients = await Promise.all(
     Object.entries(CLIENTS).map(async ([name, command]) => {
-      const key = `${failure.name}/${name}`;
-      await ask(cluster, ["EVAL", FIRST_ITEM, "1", key, "x".repeat(itemBytes)]);
+      const key = keyOf(name);
       return { name, key, run: await connected([...command, key, `${itemBytes}`], url) };
     }),
   );
