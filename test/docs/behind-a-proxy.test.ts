@@ -16,58 +16,17 @@ import { PeerRelay } from "../harness/drills/peer-relay.ts";
 import { freePort } from "../harness/free-port.ts";
 import { until } from "../harness/until.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
-import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
+import { blocksOf, pageText } from "../harness/pages.ts";
 import { describeUnless, lacking, lackingLoopbackAddresses, testUnless } from "../harness/skips.ts";
 import { noBrowser, startBrowser, watchedPage } from "../ui/browser.ts";
+import { NAME, PROXIES, type ProxyName, siteOf } from "../support/proxies.ts";
 import { required } from "../harness/prerequisites.ts";
 
-const NAME = "hutch.example";
-const CERTIFICATE = readFileSync(join(ROOT, "test/fixtures/tls/cert-1.pem"), "utf8");
-const KEY = readFileSync(join(ROOT, "test/fixtures/tls/key-1.pem"), "utf8");
-const NGINX_LIMITS = pageText("ops/proxies/nginx-main.conf");
-const SITES = { nginx: "nginx-site.conf", haproxy: "haproxy.cfg", caddy: "Caddyfile" };
 const NODE_SETTINGS = blocksOf(pageText("docs/reference/proxies.md"))[0]!.lines.join("\n");
 
-/** What a proxy needs besides its file of ops/proxies, and how it is started in the foreground. */
-const PROXIES = {
-  nginx: (directory: string) => {
-    // Where root starts it, its workers could not write into the directory of the test.
-    const user = process.getuid?.() === 0 ? "user root;" : "";
-    const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
-      .map((each) => `${each}_temp_path ${directory}/${each};`)
-      .join(" ");
-    const whole = `${user} daemon off; pid ${directory}/pid;\n${NGINX_LIMITS} http { access_log off; gzip on; ${paths} include site; }`;
-    writeFileSync(join(directory, "nginx.conf"), whole);
-    return ["-e", "stderr", "-p", directory, "-c", join(directory, "nginx.conf")];
-  },
-  haproxy: (directory: string) => ["-db", "-f", join(directory, "site")],
-  caddy: (directory: string) => {
-    const own = "{\n\tadmin off\n\tauto_https disable_redirects\n}\n";
-    writeFileSync(
-      join(directory, "Caddyfile"),
-      own + readFileSync(join(directory, "site"), "utf8"),
-    );
-    return ["run", "--adapter", "caddyfile", "--config", join(directory, "Caddyfile")];
-  },
-} as const;
-type ProxyName = keyof typeof PROXIES;
 const names = Object.keys(PROXIES) as ProxyName[];
 const ports = new Map(names.map((name) => [name, freePort()]));
 const originOf = (name: ProxyName): string => `https://${NAME}:${ports.get(name)}`;
-
-/** The file of ops/proxies for this machine. */
-function siteOf(name: ProxyName, directory: string, cluster: ClusterProcess): string {
-  const files = { cert: join(directory, "cert.pem"), key: join(directory, "key.pem") };
-  writeFileSync(files.key, name === "haproxy" ? CERTIFICATE + KEY : KEY);
-  writeFileSync(files.cert, CERTIFICATE);
-  const port = ports.get(name)!;
-  return pageText(`ops/proxies/${SITES[name]}`)
-    .replaceAll(/127\.0\.0\.1:700(\d)/g, (_, index) => new URL(cluster.url(index - 1)).host)
-    .replace(/(listen |bind :)443/, `$1${port}`)
-    .replace(/^hutch\.example \{/m, `${NAME}:${port} {\n\ttls ${files.cert} ${files.key}`)
-    .replace("/etc/ssl/hutch.example.pem", files.cert)
-    .replace(/\/etc\/\S+hutch\.example\.\w+/, files.key);
-}
 
 // The tests below run with the proxies that are installed. Each missing one is listed as a skip.
 for (const name of names.filter((each) => lacking(each) !== undefined))
@@ -151,7 +110,7 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
     function startProxy(name: ProxyName): Bun.Subprocess {
       const home = join(directory, name);
       mkdirSync(home);
-      writeFileSync(join(home, "site"), siteOf(name, home, cluster));
+      writeFileSync(join(home, "site"), siteOf(name, home, ports.get(name)!, cluster.urls));
       return Bun.spawn([required(name), ...PROXIES[name](home)], {
         env: { ...process.env, HOME: home },
         stdio: ["ignore", "ignore", Bun.file(join(home, "log"))],
@@ -337,8 +296,8 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
       await put("/v1/kv/films/cut", "x".repeat(1_500_000));
       using ends = new DisposableStack();
       const [home, port] = [mkdtempSync(join(directory, "cut-")), freePort()];
-      const site = siteOf("nginx", home, cluster)
-        .replace(`listen ${ports.get("nginx")}`, `listen 127.0.0.1:${port}`)
+      const site = siteOf("nginx", home, port, cluster.urls)
+        .replace(`listen ${port}`, `listen 127.0.0.1:${port}`)
         .replaceAll(/(?<=server )127\S+/g, cuttingRelay(cluster.url(0), 500_000, ends));
       writeFileSync(join(home, "site"), site);
       await using _nginx = Bun.spawn([required("nginx"), ...PROXIES.nginx(home)], {

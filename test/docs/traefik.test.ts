@@ -1,43 +1,32 @@
 /** Keys with empty segments, and compression, through the real Traefik: with its defaults, and as in ops/proxies. */
 import { expect } from "bun:test";
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HutchClient } from "../../src/client/hutch-client.ts";
 import { freePort } from "../harness/free-port.ts";
 import { hutch, withNode } from "../harness/node-process.ts";
-import { pageText, ROOT } from "../harness/pages.ts";
 import { required } from "../harness/prerequisites.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 import { until } from "../harness/until.ts";
+import { NAME, TRAEFIK_FILES, traefikWords } from "../support/proxies.ts";
 
-const NAME = "hutch.example";
+const [STATIC, DYNAMIC] = TRAEFIK_FILES;
 const KEYS = ["https://example.com/7", "https:/example.com/7", "/a", "a", "a/", "a//", "//"];
-const [STATIC, DYNAMIC] = ["traefik.yml", "traefik-hutch.yml"].map((name) =>
-  pageText(`ops/proxies/${name}`),
-);
 
 /** Runs `body` with the port of a Traefik in front of one node, and with the URL of that node. */
 function withTraefik(
-  [fixed, dynamic]: readonly string[],
+  files: readonly string[],
   isReady: (port: number) => Promise<Response>,
   body: (port: number, nodeUrl: string) => Promise<void>,
 ): Promise<void> {
   return withNode(
     async (node, dataDir) => {
       const port = freePort();
-      const [main, routes] = ["traefik.yml", "hutch.yml"].map((name) => join(dataDir, "..", name));
-      const localised = (text: string): string =>
-        text
-          .replace(":443", `127.0.0.1:${port}`)
-          .replace("/etc/traefik/hutch.yml", routes)
-          .replaceAll(/http:\/\/127\.0\.0\.1:700\d/g, node.url)
-          .replace("/etc/ssl/hutch.example.pem", join(ROOT, "test/fixtures/tls/cert-1.pem"))
-          .replace(/\/etc\/ssl\/private\S+/, join(ROOT, "test/fixtures/tls/key-1.pem"));
-      writeFileSync(main, `${localised(fixed)}global:\n  checkNewVersion: false\n`);
-      writeFileSync(routes, localised(dynamic));
-      const traefik = Bun.spawn([required("traefik"), `--configFile=${main}`], {
-        stdout: "ignore",
-      });
+      const traefik = Bun.spawn(
+        [required("traefik"), ...traefikWords(join(dataDir, ".."), port, node.url, files)],
+        {
+          stdout: "ignore",
+        },
+      );
       try {
         await until("Traefik is ready", () =>
           isReady(port).then(
