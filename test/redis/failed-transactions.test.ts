@@ -43,7 +43,7 @@ test.each([{}, { strong: true }])("EXEC fails without a quorum: %j", (properties
   expect(exec("GET a")).toBe("UNAVAILABLE");
 });
 
-describe("a failed EXEC of a client that may be phpredis 5", () => {
+describe("a failed EXEC of a client that may be phpredis", () => {
   const { cluster } = alone();
   const FAILING = ["MULTI", "GET a", "INCR unavailable", "EXEC"];
   const FAILED = ["OK", "QUEUED", "UNAVAILABLE", "UNAVAILABLE"];
@@ -55,15 +55,41 @@ describe("a failed EXEC of a client that may be phpredis 5", () => {
 
   test("keeps its connection if commands follow, because a library would resend them all", () => {
     const client = new SimRedis(cluster, 0);
-    client.ask("INCR n", ...FAILING.slice(0, -1));
+    for (const command of ["INCR n", ...FAILING.slice(0, -1)]) client.ask(command);
     const replies = client.ask("EXEC", "INCR n");
     expect([shown(replies), client.isEnded]).toEqual([["UNAVAILABLE", 2], false]);
   });
 
-  test("gets each QUEUED that it waits for, and then the error and the end", () => {
+  test("is a list that breaks off if it has awaited each reply, because phpredis 6 takes an error for a conflict", () => {
     const client = new SimRedis(cluster, 0);
-    const replies = FAILING.flatMap((command) => shown(client.ask(command)));
-    expect([replies, client.isEnded]).toEqual([["OK", "QUEUED", "QUEUED", "UNAVAILABLE"], true]);
+    client.ask("PING", "WATCH unavailable");
+    const replies = FAILING.slice(0, -1).flatMap((command) => client.ask(command));
+    void client.send("EXEC");
+    cluster.world.run(50);
+    expect(replies).toEqual(["OK", "QUEUED", "QUEUED"]);
+    expect([client.unfinished, client.isEnded]).toEqual(["*1\r\n", true]);
+  });
+
+  test.each([
+    [["MULTI\r\nGET a\r\nINCR unavailable\r\n", "EXEC\r\n"]],
+    [["MULTI\r\nGET a\r\n", "INCR unavailable\r\n", "EXEC\r\n"]],
+    [["MULTI\r\n", "GET a\r\nINCR unavailable\r\n", "EXEC\r\n"]],
+    [["MULTI\r\n*2\r\n$3\r\nGET\r\n", "$1\r\na\r\n", "INCR unavailable\r\n", "EXEC\r\n"]],
+  ])("is whole for a pipeline that arrives as %j, which redis-py 4 would repeat", (pieces) => {
+    const client = new SimRedis(cluster, 0);
+    for (const command of ["MULTI", "GET a", "EXEC"]) client.ask(command);
+    for (const piece of pieces) {
+      client.connection.receive(utf8(piece));
+      cluster.world.run(50);
+    }
+    expect(shown(client.messages)).toEqual(["OK", "QUEUED", "QUEUED", "UNAVAILABLE"]);
+    expect(client.isEnded).toBe(false);
+  });
+
+  test("is whole after a handshake, also if it has awaited each reply", () => {
+    const client = new SimRedis(cluster, 0);
+    const replies = ["HELLO 2", ...FAILING].flatMap((command) => shown(client.ask(command)));
+    expect([replies.at(-1), client.isEnded]).toEqual(["UNAVAILABLE", false]);
   });
 
   test.each([

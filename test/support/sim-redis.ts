@@ -32,6 +32,11 @@ export class SimRedis {
     this.connection = new RespConnection(cluster.node(index).redis, this.outlet);
   }
 
+  /** The beginning of a reply that is not complete. */
+  get unfinished(): string {
+    return this.#text;
+  }
+
   /** All in one piece, as a pipeline. */
   send(...commands: readonly Command[]): Promise<Parsed[]> {
     const bytes = bytesOfText(commands.map(encoded).join(""));

@@ -26,11 +26,18 @@ export class ClientIdentity {
   name = "";
   /** It has sent `HELLO` or `CLIENT SETINFO`. */
   hasHandshake = false;
+  /** From its last `MULTI` on, it has sent each command alone, and only after the reply to the one before. */
+  awaitsEachReply = false;
+
+  /** @param isAlone no earlier command is unanswered, and no later one has begun to arrive */
+  noteCommand(name: string, isAlone: boolean): void {
+    this.awaitsEachReply = isAlone && (this.awaitsEachReply || name === "MULTI");
+  }
 
   /**
-   * phpredis 5 cannot read a failed `EXEC`: it hangs, or in a pipeline reports success. It sends no handshake, and
-   * writes commands in capitals, as redigo, node-redis 4.6, redis-py 4 and redis-rb 5 do too. Older versions of ioredis
-   * write lower case.
+   * phpredis cannot read a failed `EXEC`: version 5 hangs, version 6 reports a conflict, and in a pipeline both report
+   * success. It sends no handshake, and writes commands in capitals, as redigo, node-redis 4.6, redis-py 4 and
+   * redis-rb 5 do too. Older versions of ioredis write lower case.
    */
   mayBePhpredis(commandName: string): boolean {
     return !this.hasHandshake && commandName === commandName.toUpperCase();

@@ -30,7 +30,7 @@ import {
 import type { TurnEnd } from "./turn-end.ts";
 import { SYNTAX_ERROR, Words, lengthOf } from "../words.ts";
 import { OpenTransaction, QUEUED, flushAll, isFlushAll } from "./open-transaction.ts";
-import { Pushes, type RespReply, shaped } from "./resp-shapes.ts";
+import { CUT_LIST, Pushes, type RespReply, shaped } from "./resp-shapes.ts";
 import { REDIS_VERSION, SERVER_COMMANDS, hasSection } from "./server-commands.ts";
 import { StallWatch } from "./stall-watch.ts";
 import { subscriberReply } from "../pubsub/subscribe-commands.ts";
@@ -416,6 +416,7 @@ export class RespConnection implements SocketClient {
     const observed = this.#gate.observe(name, operation);
     const gathered =
       name === "EXEC" ? new GatheredReplies(this.#node.world.clock, this.#waits) : undefined;
+    this.#identity.noteCommand(name, this.#answers.length === 0 && !this.#hasInput);
     const isForPhpredis =
       (isQueued || (name === "EXEC" && this.#transaction.length > 0)) &&
       this.#identity.mayBePhpredis(words[0] ?? "");
@@ -491,20 +492,23 @@ export class RespConnection implements SocketClient {
     };
     reply.then(settle, (thrown: unknown) => {
       const failure = this.#failureOf(thrown, observed);
-      if (answer.isForPhpredis && isUnserved(thrown)) this.#spreadFailure(answer, failure);
-      settle(failure);
+      const isOverlooked = answer.isForPhpredis && isUnserved(thrown);
+      settle(isOverlooked ? this.#spreadFailure(answer, failure) : failure);
     });
   }
 
   /**
-   * phpredis overlooks the error of `EXEC`. It notices one in place of the last `QUEUED`, which a pipeline has not got
-   * yet, and otherwise the end of the connection. Other libraries resend a pipeline that lacks a reply, so the
-   * connection stays if commands follow.
+   * Returns the reply to a failed `EXEC`, whose error phpredis overlooks. It notices one in place of the last `QUEUED`,
+   * which a pipeline has not got yet, and otherwise a reply that breaks off. redis-py 4 and redis-rb 5 would repeat the
+   * transaction then, but they do not wait for the reply to `MULTI`. Items would not do: redigo overlooks their errors,
+   * and so does phpredis where it expects a list.
    */
-  #spreadFailure(exec: Answer, failure: Failure): void {
+  #spreadFailure(exec: Answer, failure: Failure): RespReply {
     const before = this.#answers[this.#answers.indexOf(exec) - 1];
     if (before?.reply === QUEUED) before.reply = inPlaceOfQueued(failure);
-    else if (this.#answers.at(-1) === exec && !this.#hasInput) this.stop();
+    if (!this.#identity.awaitsEachReply || this.#hasInput) return failure;
+    this.stop();
+    return CUT_LIST;
   }
 
   /** Whether the error of `EXEC` may still replace a `QUEUED`. A client that has sent more does not wait for it. */

@@ -25,7 +25,11 @@ export class Pushes {
 /** `*-1` in RESP2. */
 export const NO_LIST: unique symbol = Symbol("no list");
 
-export type RespReply = Reply | Members | Pushes | typeof NO_LIST | readonly RespReply[];
+/** The head of a list without its items. The connection has to end after it. */
+export const CUT_LIST: unique symbol = Symbol("cut list");
+
+export type RespReply =
+  Reply | Members | Pushes | typeof NO_LIST | typeof CUT_LIST | readonly RespReply[];
 
 const SETS: ReadonlySet<string> = new Set(["SMEMBERS", "SINTER", "SUNION", "SDIFF", "SPOP"]);
 

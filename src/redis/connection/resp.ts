@@ -9,7 +9,7 @@ import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { joinBytes } from "../../base/bytes.ts";
 import { byteText, writeByteText } from "../byte-text.ts";
 import { Failure, OK, Pairs, Rows, Score, Status, flatItems, scoreText } from "../reply.ts";
-import { Members, NO_LIST, Pushes, type RespReply } from "./resp-shapes.ts";
+import { CUT_LIST, Members, NO_LIST, Pushes, type RespReply } from "./resp-shapes.ts";
 
 export type RespVersion = 2 | 3;
 
@@ -251,6 +251,7 @@ function escaped(_: string, code: string): string {
 export function writeResp(writer: ByteWriter, reply: RespReply, version: RespVersion): void {
   if (typeof reply === "string") return writeText(writer, reply);
   if (reply === OK) return writeLine(writer, "+OK");
+  if (reply === CUT_LIST) return writeLine(writer, "*1");
   if (reply === NO_LIST) return writeLine(writer, version === 2 ? "*-1" : "_");
   if (reply === null) return writeLine(writer, version === 2 ? "$-1" : "_");
   if (typeof reply === "number" || typeof reply === "bigint") return writeLine(writer, `:${reply}`);
