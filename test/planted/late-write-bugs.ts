@@ -22,7 +22,7 @@ export const LATE_WRITE_BUGS: readonly PlantedBug[] = [
   ),
   foundIn("a command whose client has left is not run, siblings")(
     "late-command-runs",
-    "The Redis port runs the commands of a client that has left during a stall.",
+    "The Redis port publishes the messages of a client that has left during a stall.",
     "redis/connection/stall-watch",
     "this.isWaiting = this.hasOldInput = true;",
     "this.isWaiting = true;",

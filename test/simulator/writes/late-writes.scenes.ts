@@ -84,12 +84,21 @@ function overResp(properties: object): void {
   const { clock } = cluster.machines[stalling]!;
   const client = new SimRedis(cluster, stalling);
   site.stall();
-  const replies = client.send("SET k old", "MULTI", "DEL k", "EXEC", "FLUSHDB", "GET k");
+  const replies = client.send(
+    "SET k old",
+    "MULTI",
+    "DEL k",
+    "EXEC",
+    "FLUSHDB",
+    "PUBLISH news old",
+    "GET k",
+  );
   clock.after(PATIENCE_MS, () => clock.after(5, () => client.connection.ended()));
   site.writeAgain();
   same(site.valueAtRest(), "new");
   const [set, ...others] = cluster.world.runUntil(replies);
   ok(set instanceof Error && set.message.includes("has stalled"));
+  ok(String(others.at(-2)).includes("has stalled"), "the message is not published");
   same(others.at(-1), "new");
 }
 
