@@ -71,6 +71,8 @@ export interface MembershipOptions {
   readonly nowMs: number;
   /** Unix ms; only for the guard on generations. */
   readonly wallMs: number;
+  /** Multiplies the timeout of a new suspicion of this member. Default: 1. */
+  readonly patienceWith?: (id: NodeId) => number;
 }
 
 /** For the metrics. */
@@ -104,6 +106,7 @@ export class MemberStates {
   readonly health: LocalHealth;
   readonly intervalMs: number;
   readonly #prng: Prng;
+  readonly #patienceWith: (id: NodeId) => number;
   /** Unix ms, as of the last tick. */
   wallMs: number;
   /** The time at which the last pause of this process ended. */
@@ -116,7 +119,8 @@ export class MemberStates {
   #hasServed: boolean;
   readonly #doubtsMs = new Map<string, number>();
 
-  constructor({ self, prng, intervalMs, left, wallMs }: MembershipOptions) {
+  constructor({ self, prng, intervalMs, left, wallMs, patienceWith }: MembershipOptions) {
+    this.#patienceWith = patienceWith ?? (() => 1);
     this.self = self;
     this.layout = { layoutVersion: self.layoutVersion, layoutHash: self.layoutHash };
     this.table = new MemberTable(prng);
@@ -408,7 +412,8 @@ export class MemberStates {
 
   /** A node that has announced its leave and then falls silent gets a short timeout. */
   #newSuspicion(entry: Entry, by: NodeId, nowMs: number): Suspicion {
-    const maxMs = isLeaving(entry.record) ? this.intervalMs : this.suspicionMs * this.health.factor;
+    const factor = Math.max(this.health.factor, this.#patienceWith(entry.id));
+    const maxMs = isLeaving(entry.record) ? this.intervalMs : this.suspicionMs * factor;
     return new Suspicion(nowMs, maxMs, confirmationsNeeded(this.nodeCount), by);
   }
 

@@ -17,11 +17,13 @@ const CLOSE_WAITS_MS = [5, 5, 5, 5];
 
 export class Stalls {
   readonly #platform: Platform;
+  readonly #stallMs: number;
   #beatMs = Infinity;
   #afterStallUntilMs = -Infinity;
   #cancelBeat: (() => void) | undefined;
 
-  constructor(platform: Platform) {
+  constructor(platform: Platform, thresholdFactor = 1) {
+    this.#stallMs = STALL_MS * thresholdFactor;
     this.#platform = platform;
   }
 
@@ -47,7 +49,7 @@ export class Stalls {
   #check(): boolean {
     const nowMs = this.#platform.nowMs();
     const gapMs = nowMs - this.#beatMs;
-    const untilMs = gapMs > STALL_MS ? nowMs + Math.min(gapMs, AFTER_STALL_MS_MAX) : -Infinity;
+    const untilMs = gapMs > this.#stallMs ? nowMs + Math.min(gapMs, AFTER_STALL_MS_MAX) : -Infinity;
     this.#afterStallUntilMs = Math.max(this.#afterStallUntilMs, untilMs);
     this.#beatMs = nowMs;
     return nowMs < this.#afterStallUntilMs;

@@ -38,6 +38,8 @@ export interface SidecarOptions extends NodesOptions, TimesOptions {
   readonly origins: readonly string[];
   /** Only those on slow callers apply. Default: as at a node. */
   readonly limits?: HttpLimits;
+  /** Multiplies the threshold of a stall. Only tests raise it. */
+  readonly thresholdFactor?: number;
 }
 
 const CHANGES_BUCKET = /^\/v1\/(?:buckets|restore)\//;
@@ -67,7 +69,7 @@ export class Sidecar {
     this.#cors = origins.length > 0 ? new Cors(origins) : undefined;
     this.#nodes = nodes;
     this.#streams = new Streams(platform);
-    this.#stalls = new Stalls(platform);
+    this.#stalls = new Stalls(platform, options.thresholdFactor);
     this.#admission = new Admission(options);
     this.#bodies = new Bodies(platform, this.#admission, limits);
     this.#longAnswers = new LongAnswers(platform, limits);

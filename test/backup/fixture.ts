@@ -310,10 +310,15 @@ export class Site {
   }
 
   /** Starts three nodes with their data in the folder `name`. */
-  async cluster(name: string, args: readonly string[] = []): Promise<ClusterProcess> {
+  async cluster(
+    name: string,
+    args: readonly string[] = [],
+    environment: Readonly<Record<string, string>> = {},
+  ): Promise<ClusterProcess> {
     mkdirSync(this.path(name));
     const cluster = await ClusterProcess.start(3, this.path(name), {
       args: [...FEW_PARTITIONS, ...args],
+      environmentOf: () => environment,
     });
     this.defer(() => cluster.stop());
     return cluster;

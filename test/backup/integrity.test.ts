@@ -19,6 +19,7 @@ import {
 import { until } from "../harness/until.ts";
 import { midway } from "./gate.ts";
 import { testUnless } from "../harness/skips.ts";
+import { DEFAULT_THRESHOLDS } from "../harness/timeouts.ts";
 
 const PAUSE_MS = 4000;
 const PROGRESS = "snapshot.hutch-progress";
@@ -206,7 +207,7 @@ for (const { title, isS3, args } of INTERRUPTED)
 // Beside the saves above, the nodes of this cluster stall on two cores and refuse its first writes.
 test("three nodes give a whole backup or none after a pause, and a whole one with a dead node", async () => {
   await using site = new Site();
-  const cluster = await site.cluster("cluster");
+  const cluster = await site.cluster("cluster", [], DEFAULT_THRESHOLDS);
   const store = site.storeAt(cluster.url(0));
   await store.fill("users", 200);
   await store.put("small/key", "value");

@@ -14,6 +14,7 @@ import { STALL_MS } from "../../src/cluster/membership/pause-guard.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { freePort } from "../harness/free-port.ts";
 import { ClusterProcess } from "../harness/node-process.ts";
+import { DEFAULT_THRESHOLDS } from "../harness/timeouts.ts";
 import { pageText } from "../harness/pages.ts";
 import { required } from "../harness/prerequisites.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
@@ -34,7 +35,11 @@ beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "hutch-abandoned-"));
   const args = ["--partitions", "16", "--host-names", NAME];
   const argsOf = (index: number) => (index === 0 ? ["--redis-port", `${REDIS_PORT}`] : []);
-  cluster = await ClusterProcess.start(3, directory, { args, argsOf });
+  cluster = await ClusterProcess.start(3, directory, {
+    args,
+    argsOf,
+    environmentOf: () => DEFAULT_THRESHOLDS,
+  });
   await untilAllUp(cluster);
   const init = { method: "PUT", body: '{"strong":false,"conflicts":"lww"}' };
   expect((await fetch(`${cluster.url(0)}/v1/buckets/app`, init)).status).toBe(200);

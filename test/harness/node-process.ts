@@ -67,8 +67,9 @@ export function startCommand(
   args: readonly string[],
   { environment, directory, checkout }: Omit<CommandOptions, "input"> = {},
 ) {
+  const timeouts = args[0] === "serve" || args[0] === "cluster" ? timeoutsFor(args) : {};
   const child = Bun.spawn([...hutchProgram(checkout).words, ...args], {
-    env: cleanEnvironment(environment, checkout),
+    env: cleanEnvironment({ ...timeouts, ...environment }, checkout),
     ...(directory === undefined ? {} : { cwd: directory }),
     stdin: "ignore",
     stdout: "pipe",

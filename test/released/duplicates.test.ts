@@ -4,6 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { ClusterProcess, hutch, withDirectory } from "../harness/node-process.ts";
+import { DEFAULT_THRESHOLDS } from "../harness/timeouts.ts";
 import { ROOT } from "../harness/pages.ts";
 import { testUnless } from "../harness/skips.ts";
 import { until } from "../harness/until.ts";
@@ -86,7 +87,11 @@ testUnless(lackingHistory(RELEASE))(
       try {
         const args = [...ARGS, "--link-check", "1s"];
         const checkoutOf = (index: number) => programs[index];
-        cluster = await ClusterProcess.start(NODES.length, directory, { args, checkoutOf });
+        cluster = await ClusterProcess.start(NODES.length, directory, {
+          args,
+          checkoutOf,
+          environmentOf: () => DEFAULT_THRESHOLDS,
+        });
         await untilAllUp(cluster);
         expect((await link("linked")).exitCode).toBe(0);
         for (const index of [0, 1]) await upgrade(index);

@@ -6,6 +6,7 @@ import { QUESTION_KEY } from "../../src/client/transport/recognition.ts";
 import { loggerTo } from "../../src/ports/logger.ts";
 import { Sidecar, type SidecarOptions } from "../../src/sidecar/sidecar.ts";
 import { until } from "../harness/until.ts";
+import { thresholdFactorIn } from "../../src/cli/console/threshold-factor.ts";
 
 export const CLUSTER = "c0ffee00";
 const BACKGROUND = /^\/(?:healthz|readyz|v1\/cluster(?:\/ring)?)$/;
@@ -203,6 +204,7 @@ export function startSidecar(
     hosts: [],
     origins: [],
     slowRequestMs: 0,
+    thresholdFactor: thresholdFactorIn(process.env),
     platform,
     logger,
     ...options,

@@ -22,6 +22,7 @@ import {
   startSidecar,
   stopAfterEach,
 } from "./mocks.ts";
+import { DEFAULT_THRESHOLDS, STRETCHED_THRESHOLDS } from "../harness/timeouts.ts";
 
 stopAfterEach();
 
@@ -30,7 +31,7 @@ const WATCHES = 1000;
 function spawn(words: readonly string[], env: Record<string, string> = {}) {
   const program = hutchProgram();
   return Bun.spawn([...program.words, "sidecar", ...words], {
-    env: { PATH: process.env["PATH"], ...program.environment, ...env },
+    env: { PATH: process.env["PATH"], ...program.environment, ...STRETCHED_THRESHOLDS, ...env },
     stderr: "pipe",
   });
 }
@@ -319,7 +320,10 @@ test("a write whose caller closes at once gets one attempt, and its node sees th
 
 test("a write whose caller has left during a stall does not begin, and that of a caller who waits does", async () => {
   const [cluster, port] = [new MockCluster(1), freePort()];
-  const child = spawn(["--url", cluster.urls[0]!, "--listen", `127.0.0.1:${port}`]);
+  const child = spawn(
+    ["--url", cluster.urls[0]!, "--listen", `127.0.0.1:${port}`],
+    DEFAULT_THRESHOLDS,
+  );
   const put = (key: string) =>
     fetch(`http://127.0.0.1:${port}/v1/kv/b/${key}`, { method: "PUT", body: "v", proxy: false });
   try {

@@ -11,6 +11,7 @@ import { DEFAULT_HTTP_LIMITS, type HttpLimits } from "../../src/http/request/lim
 import { type Logger, silentLogger } from "../../src/ports/logger.ts";
 import { Sidecar } from "../../src/sidecar/sidecar.ts";
 import { type Fixture, senderTo } from "../http/fixture.ts";
+import { thresholdFactorIn } from "../../src/cli/console/threshold-factor.ts";
 
 export type Front = Pick<HttpServer, "port" | "stop">;
 
@@ -93,6 +94,7 @@ function sidecarOf(
     hosts: [],
     origins: [],
     slowRequestMs: 0,
+    thresholdFactor: thresholdFactorIn(process.env),
     limits: { ...DEFAULT_HTTP_LIMITS, ...limits },
     platform: {
       ...sidecarPlatform(urls, "", logger),

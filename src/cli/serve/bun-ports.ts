@@ -19,6 +19,7 @@ import type { PeerPorts } from "../../ports/transport.ts";
 import type { Workers } from "../../ports/workers.ts";
 import { storageJobs } from "./storage-jobs.ts";
 import { VERSION } from "../../base/version.ts";
+import { thresholdFactorIn } from "../console/threshold-factor.ts";
 
 export interface BunPortsOptions {
   readonly dataDir: string;
@@ -51,6 +52,7 @@ export function createBunPorts(options: BunPortsOptions): NodePorts {
     memory,
     meter,
     load: new BunLoadMeter(meter.eventLoopLag, memory),
+    parameters: { thresholdFactor: thresholdFactorIn(process.env) },
     ...(tracer && { tracer }),
     scheduleFlush: (run) => void setImmediate(run),
     ...(peers && { peers }),

@@ -26,6 +26,7 @@ import { EXIT, exitCodeOf } from "../console/exit-codes.ts";
 import type { Options } from "../console/option-values.ts";
 import { ownVariable } from "../console/setting-options.ts";
 import { READY_MARK, TypingMistake, print, styled } from "../console/terminal.ts";
+import { thresholdFactorIn } from "../console/threshold-factor.ts";
 import { ClientPort } from "../serve/client-port.ts";
 import { Ending } from "../serve/ending.ts";
 import { type SidecarSettings, sidecarSettings } from "./sidecar-settings.ts";
@@ -47,6 +48,7 @@ export async function runSidecar(options: Options): Promise<void> {
     hosts: [listen.host, ...listOf(settings.hostNames)],
     origins: listOf(settings.allowedOrigins),
     slowRequestMs: settings.slowRequestMs,
+    thresholdFactor: thresholdFactorIn(process.env),
     platform,
     logger,
   });

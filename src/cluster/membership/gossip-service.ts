@@ -76,7 +76,11 @@ export class GossipService {
     this.#layouts = state.layouts;
     this.#links = new BrokenLinks(intervalMs);
     const left = [...state.removed.keys()];
-    this.membership = new Membership({ self, clusterId, intervalMs, prng, left, ...times });
+    // The links of a process that waits for a core stay open, and those of a dead one close.
+    const patienceWith = (member: NodeId): number =>
+      peers.isConnected(member) ? node.parameters.thresholdFactor : 1;
+    const options = { self, clusterId, intervalMs, prng, left, patienceWith };
+    this.membership = new Membership({ ...options, ...times });
     this.membership.setNamed(this.#namedIn(state), times.nowMs);
     this.#renewView(state);
     this.#search = new SeedSearch(node, peers, (found, address) => this.#greet(found, address));

@@ -81,6 +81,7 @@ export class NodeMembership implements Mechanism {
         this.gossip.membership.noteTimer(BEAT_MS, lateMs);
         node.cluster.steadiness.beat(node.view, node.cluster.aside.has(node.id));
       },
+      node.parameters.thresholdFactor,
     );
     this.gossip = new GossipService(node, peers, datagrams, this.guard);
     this.slowNodes = new SlowNodes(node, this.delay, this.gossip.calls);

@@ -34,7 +34,8 @@ export class OwnLease {
     const own = { ownMs: this.#delay.ms, network, lossPercent };
     if (question.network !== undefined && question.ownMs < ECHO_WAIT_MS_MAX)
       this.#network.surveyLoss("any");
-    const verdict = verdictOn(own, question, (aside.causeOf(id) ?? "slow") !== "slow");
+    const isAside = (aside.causeOf(id) ?? "slow") !== "slow";
+    const verdict = verdictOn(own, question, isAside, this.#node.parameters.thresholdFactor);
     if (verdict !== undefined) this.#standAside(verdict);
     await aside.draining;
     const nowMs = clock.monoMs();

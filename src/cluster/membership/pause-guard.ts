@@ -35,6 +35,8 @@ export class PauseGuard {
   readonly #onPause: (gapMs: number, hasSlept: boolean) => void;
   readonly #onBeat: (lateMs: number) => void;
   readonly #sleep: MachineSleep;
+  readonly #stallMs: number;
+  readonly #pauseMs: number;
   #lastBeatMs: number;
   #timer: Timer | undefined = undefined;
 
@@ -46,7 +48,10 @@ export class PauseGuard {
     clock: Clock,
     onPause: (gapMs: number, hasSlept: boolean) => void,
     onBeat: (lateMs: number) => void = () => undefined,
+    thresholdFactor = 1,
   ) {
+    this.#stallMs = STALL_MS * thresholdFactor;
+    this.#pauseMs = PAUSE_MS * thresholdFactor;
     this.#onBeat = onBeat;
     this.#clock = clock;
     this.#onPause = onPause;
@@ -66,8 +71,8 @@ export class PauseGuard {
     const sleptMs = this.#sleep.since(this.#clock.wallMs(), nowMs);
     const gapMs = nowMs - this.#lastBeatMs + sleptMs;
     this.#lastBeatMs = nowMs;
-    if (gapMs > STALL_MS && this.#timer !== undefined) this.#noteStall(gapMs, nowMs);
-    if (this.#timer === undefined || (gapMs <= PAUSE_MS && sleptMs < NAP_MS)) return;
+    if (gapMs > this.#stallMs && this.#timer !== undefined) this.#noteStall(gapMs, nowMs);
+    if (this.#timer === undefined || (gapMs <= this.#pauseMs && sleptMs < NAP_MS)) return;
     this.#onPause(gapMs, sleptMs > 0);
   }
 

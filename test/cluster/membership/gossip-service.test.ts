@@ -107,6 +107,7 @@ class Room {
     });
     const peers = {
       cannotCall: () => false,
+      isConnected: () => false,
       checkIdleLink: () => undefined,
       call: (to, request) => this.call(station, to, request),
       knock: () => Promise.reject(new Error("no seeds, no knocks")),

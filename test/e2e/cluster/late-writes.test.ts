@@ -4,10 +4,11 @@ import { once } from "node:events";
 import { constants } from "node:http2";
 import { connect } from "node:net";
 import { BATCH_TYPE, encodeGroup } from "../../../src/base/encoding/batch-groups.ts";
-import { STALL_MS } from "../../../src/cluster/membership/pause-guard.ts";
+import { PAUSE_MS, STALL_MS } from "../../../src/cluster/membership/pause-guard.ts";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { type ClusterProcess, withCluster } from "../../harness/node-process.ts";
+import { DEFAULT_THRESHOLDS } from "../../harness/timeouts.ts";
 import { until } from "../../harness/until.ts";
 import { Http2Client } from "../../support/http2-client.ts";
 import { encoded } from "../../support/resp-text.ts";
@@ -129,5 +130,26 @@ test("a woken node runs no write whose client has left, whatever its bucket and 
   const port = freePort();
   const redis = ["--redis-port", `${port}`, "--redis-buckets", NAMES.join()];
   const argsOf = (index: number) => (index === 0 ? [...redis, "--http2"] : []);
-  await withCluster(3, (cluster) => stallWithWrites(cluster, port), { argsOf });
-}, 120_000);
+  await withCluster(3, (cluster) => stallWithWrites(cluster, port), {
+    argsOf,
+    environmentOf: () => DEFAULT_THRESHOLDS,
+  });
+});
+
+test("the nodes of other tests have stretched thresholds, and notice no pause of 1.5 s", () =>
+  withCluster(
+    2,
+    async (cluster) => {
+      await untilAllUp(cluster);
+      const nodes = [cluster.node(0), cluster.node(1)];
+      for (const { child } of nodes) child.kill("SIGSTOP");
+      await Bun.sleep(1.5 * PAUSE_MS);
+      for (const { child } of nodes) child.kill("SIGCONT");
+      await nodes[0].log('"paused"');
+      await untilAllUp(cluster);
+      await cluster.stop();
+      expect(await nodes[0].log()).toContain('"paused"');
+      expect(await nodes[1].log()).not.toContain('"paused"');
+    },
+    { environmentOf: (index) => (index === 0 ? DEFAULT_THRESHOLDS : {}) },
+  ));

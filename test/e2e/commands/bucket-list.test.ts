@@ -7,6 +7,7 @@ import { connect } from "../../../src/cli/console/connect.ts";
 import { put, untilAllUp, untilSeen } from "../../harness/cluster-eyes.ts";
 import { until } from "../../harness/until.ts";
 import { NodeProcess, hutch, withCluster, withDirectory } from "../../harness/node-process.ts";
+import { DEFAULT_THRESHOLDS } from "../../harness/timeouts.ts";
 
 setDefaultTimeout(120_000);
 
@@ -45,7 +46,7 @@ test("the list waits for paused nodes and tolerates a dead one, which `repair --
       expect(compacted.exitCode).toBe(69);
       expect(compacted.stderr).toContain("n1 (down); run `hutch maintain compact --node NAME`");
     },
-    { args },
+    { args, environmentOf: () => DEFAULT_THRESHOLDS },
   ));
 
 test("a flipped bit on a lone node fails the list, and after the repair it is complete again", () =>

@@ -23,6 +23,7 @@ import {
   NodeProcess,
   withCluster,
 } from "../../harness/node-process.ts";
+import { DEFAULT_THRESHOLDS } from "../../harness/timeouts.ts";
 import { EXCUSES } from "../../harness/excuses.ts";
 
 setDefaultTimeout(120_000);
@@ -164,7 +165,11 @@ testUnless(smallDisks.includes(undefined) ? EXCUSES.mounts : undefined)(
       expect(await hintsSeenBy(cluster, 2)).not.toBe("");
     };
     const dataDirOf = (index: number) => join(smallDisks[index] ?? root, "node");
-    await withCluster(3, body, { args: ["--partitions", "16"], dataDirOf });
+    await withCluster(3, body, {
+      args: ["--partitions", "16"],
+      dataDirOf,
+      environmentOf: () => DEFAULT_THRESHOLDS,
+    });
   },
 );
 

@@ -3,7 +3,6 @@ import { renameSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../harness/free-port.ts";
 import { type CommandOptions, hutch, startCommand } from "../../harness/node-process.ts";
-import { timeoutsFor } from "../../harness/timeouts.ts";
 import { until } from "../../harness/until.ts";
 
 /** Flags without their dashes. `undefined` removes one, and `true` is a flag without a value. */
@@ -57,9 +56,8 @@ export class Machine {
     const flags = Object.entries(this.settings).flatMap(([name, value]) =>
       value === undefined ? [] : value === true ? [`--${name}`] : [`--${name}`, value],
     );
-    const environment = { ...timeoutsFor(flags), ...this.environment };
     this.#process = startCommand(["serve", ...flags], {
-      environment,
+      environment: this.environment,
       directory: this.#directory,
       checkout: this.checkout,
     });

@@ -16,6 +16,7 @@ import { nameOf } from "./plan.ts";
 import type { PowerLossDisk } from "./power-loss-disk.ts";
 import type { SmallDisk } from "./disks.ts";
 import type { SyncFaults } from "./sync-faults.ts";
+import { DEFAULT_THRESHOLDS } from "../timeouts.ts";
 
 const READY_POLL_MS = 20;
 const READY_ANSWER_MS = 1000;
@@ -225,8 +226,13 @@ export class Machine {
   }
 }
 
-/** Nothing of this machine's own configuration reaches a node. */
+/** Nothing of this machine's own configuration reaches a node. Pauses are among its faults. */
 function cleanEnvironment(): Record<string, string | undefined> {
   const own = Object.entries(process.env).filter(([name]) => !name.startsWith("HUTCH_"));
-  return { ...Object.fromEntries(own), ...hutchProgram().environment, NO_COLOR: "1" };
+  return {
+    ...Object.fromEntries(own),
+    ...hutchProgram().environment,
+    ...DEFAULT_THRESHOLDS,
+    NO_COLOR: "1",
+  };
 }

@@ -1,6 +1,11 @@
 /** Nodes that got no processor time for a while, or whose machine slept, with requests in their queues. */
 import { describe, expect, test } from "bun:test";
+import {
+  THRESHOLD_VARIABLE,
+  thresholdFactorIn,
+} from "../../../src/cli/console/threshold-factor.ts";
 import { WAKING_MS } from "../../../src/cluster/interface/clients/late-writes.ts";
+import { verdictOn } from "../../../src/cluster/peers/health/aside-verdict.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { LATE_WRITES } from "../writes/late-writes.scenes.ts";
@@ -171,3 +176,61 @@ describe("a coordinator whose machine sleeps does not write over what was acknow
 });
 
 test.each(LATE_WRITES)("%s", (_title, scene) => scene());
+
+describe("the factor by which real tests stretch the thresholds", () => {
+  const formed = (thresholdFactor?: number): SimCluster => {
+    const ports = () => (thresholdFactor === undefined ? {} : { parameters: { thresholdFactor } });
+    const cluster = new SimCluster("stretched", { nodes: 3, ports }).form();
+    cluster.world.run(2000);
+    return cluster;
+  };
+  const isDown = (cluster: SimCluster): boolean =>
+    cluster.json<{ nodes: { down: number } }>(0, "/v1/cluster").nodes.down > 0;
+
+  test.each([
+    [undefined, PAUSE_MS, true],
+    [8, PAUSE_MS, false],
+    [8, 8 * PAUSE_MS, true],
+  ])("at %p, a gap of %d ms is a stall, a pause and a failure: %p", (factor, gapMs, isNoticed) => {
+    const cluster = formed(factor);
+    const { guard } = cluster.clusterOf(1).membership;
+    const { local } = cluster.clusterOf(0);
+    const paused = cluster.clusterOf(1).local;
+    cluster.machines[1]!.pause(gapMs - 100);
+    cluster.world.run(gapMs - 200);
+    const wasDown = !local.view.isUp(paused.id);
+    cluster.world.run(500);
+    expect([guard.stallCount > 0, paused.time.pauseCount > 0, wasDown]).toEqual([
+      isNoticed,
+      isNoticed,
+      isNoticed,
+    ]);
+  });
+
+  test("does not delay the verdict on a dead node", () => {
+    const cluster = formed(8);
+    cluster.crash(1);
+    cluster.world.run(PAUSE_MS);
+    expect(isDown(cluster)).toBe(true);
+  });
+
+  test("keeps a slow or lossy node from standing aside", () => {
+    const well = { ownMs: 1, network: { distanceMs: 1, tailMs: 1 }, lossPercent: 0 };
+    const sick = [
+      { ...well, ownMs: 100 },
+      { ...well, lossPercent: 10 },
+    ];
+    expect(sick.map((node) => verdictOn(node, well, false)?.cause)).toEqual(["slow", "lossy"]);
+    expect(sick.map((node) => verdictOn(node, well, false, 8)?.cause)).toEqual([
+      undefined,
+      undefined,
+    ]);
+  });
+
+  test("is 1 without its variable, and never less", () => {
+    expect(thresholdFactorIn({})).toBe(1);
+    expect(thresholdFactorIn({ [THRESHOLD_VARIABLE]: "8" })).toBe(8);
+    for (const text of ["0", "", "long"])
+      expect(() => thresholdFactorIn({ [THRESHOLD_VARIABLE]: text })).toThrow(THRESHOLD_VARIABLE);
+  });
+});

@@ -41,7 +41,7 @@ test("the seeds draw every workload, change, fault, bound and placement, and a s
 });
 
 test("a plan can shrink every bound of a node, and the default pages fit their messages", () => {
-  const { announcedVersion: _, ...bounds } = NODE_PARAMETERS;
+  const { announcedVersion: _, thresholdFactor: __, ...bounds } = NODE_PARAMETERS;
   expect(BOUND_NAMES.toSorted()).toEqual(Object.keys(bounds).toSorted());
   expect(bounds.rootsPageTrees).toBeLessThanOrEqual(ROOTS_MAX);
   expect(bounds.exchangePageRecords).toBeLessThanOrEqual(RECORDS_MAX);

@@ -234,7 +234,8 @@ export class ClusterReport {
   async #askOne(node: NodeId): Promise<StatusReply | undefined> {
     try {
       const request = { kind: "status" } as const;
-      const reply = await this.#node.cluster.relay.call(node, request, STATUS_TIMEOUT_MS, "client");
+      const timeoutMs = STATUS_TIMEOUT_MS * this.#node.parameters.thresholdFactor;
+      const reply = await this.#node.cluster.relay.call(node, request, timeoutMs, "client");
       return reply.kind === "status" ? reply : undefined;
     } catch {
       // The cause is logged elsewhere. Here the node is just shown with its last response.

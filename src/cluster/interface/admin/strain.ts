@@ -19,7 +19,7 @@ import { SLOW_MS } from "../../peers/health/aside-verdict.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 
-type NodeParts = NodeWith<"id" | "clock" | "cluster" | "store">;
+type NodeParts = NodeWith<"id" | "clock" | "cluster" | "store" | "parameters">;
 
 /** Short, because an operator waits for the slowest response. */
 const ANSWER_TIMEOUT_MS = 300;
@@ -54,10 +54,11 @@ export class Strain {
   /** Asks these nodes. The result can be queried for any node. */
   async survey(nodes: readonly NodeId[]): Promise<(node: NodeId) => NodeStrain> {
     const { id, cluster } = this.#node;
+    const timeoutMs = ANSWER_TIMEOUT_MS * this.#node.parameters.thresholdFactor;
     const answers = await survey(nodes, (node) =>
       node === id
         ? this.#own()
-        : hear(cluster.relay, node, QUESTION, STRAIN_ANSWER, ANSWER_TIMEOUT_MS, "client"),
+        : hear(cluster.relay, node, QUESTION, STRAIN_ANSWER, timeoutMs, "client"),
     );
     const slow = new Set([...answers.values()].flatMap(({ slowNodes }) => slowNodes));
     return (node) => {

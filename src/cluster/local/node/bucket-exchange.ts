@@ -25,7 +25,7 @@ import {
 } from "../buckets/table-messages.ts";
 import type { NodeWith } from "./local-node.ts";
 
-type NodeParts = NodeWith<"clock" | "logger" | "cluster" | "buckets" | "view">;
+type NodeParts = NodeWith<"clock" | "logger" | "cluster" | "buckets" | "view" | "parameters">;
 
 const FIRST_FETCH_RETRY_MS = 100;
 const EXCHANGE_TIMEOUT_MS = 2000;
@@ -108,7 +108,8 @@ export class BucketExchange implements Mechanism {
 
   /** Exchanges the table with all nodes that are up. Settles when they have responded, or after a timeout. */
   async learnFromAll(): Promise<void> {
-    await Promise.allSettled(this.others.map((id) => this.exchange(id, SPREAD_TIMEOUT_MS)));
+    const timeoutMs = SPREAD_TIMEOUT_MS * this.node.parameters.thresholdFactor;
+    await Promise.allSettled(this.others.map((id) => this.exchange(id, timeoutMs)));
   }
 
   /** Exchanges the table with any one node. Rejects if none responds. */
@@ -189,7 +190,8 @@ export class BucketExchange implements Mechanism {
 
   /** Sends the entries to all nodes that are up. Settles when they have them, or after a timeout. */
   async spread(entries: readonly BucketEntry[]): Promise<void> {
-    await Promise.allSettled(this.others.map((id) => this.send(id, entries, SPREAD_TIMEOUT_MS)));
+    const timeoutMs = SPREAD_TIMEOUT_MS * this.node.parameters.thresholdFactor;
+    await Promise.allSettled(this.others.map((id) => this.send(id, entries, timeoutMs)));
   }
 }
 

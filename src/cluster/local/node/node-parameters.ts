@@ -71,6 +71,11 @@ export const NODE_PARAMETERS = {
   linkBatchBytes: 4 * 1024 * 1024,
   /** The highest protocol version that this node announces. A lower one holds the cluster version back. */
   announcedVersion: Number(VERSIONS.max),
+  /**
+   * Multiplies the thresholds that a node crosses when it waits for a core: those of a stall, a pause and standing
+   * aside, the suspicion of a member whose link is open, and some short waits for other nodes. Only tests raise it.
+   */
+  thresholdFactor: 1,
 };
 
 export type NodeParameters = Readonly<typeof NODE_PARAMETERS>;

@@ -61,10 +61,11 @@ export function verdictOn(
   node: Condition,
   other: Condition,
   isAside: boolean,
+  thresholdFactor = 1,
 ): AsideVerdict | undefined {
-  const isSlow = node.ownMs >= Math.max(SLOW_MS, WORSE_RATIO * other.ownMs);
+  const isSlow = node.ownMs >= thresholdFactor * Math.max(SLOW_MS, WORSE_RATIO * other.ownMs);
   const slow = isSlow ? ({ cause: "slow", delayMs: node.ownMs } as const) : undefined;
-  return verdictOnNetwork(node, other, isAside ? 2 : 1) ?? slow;
+  return verdictOnNetwork(node, other, (isAside ? 2 : 1) / thresholdFactor) ?? slow;
 }
 
 function verdictOnNetwork(

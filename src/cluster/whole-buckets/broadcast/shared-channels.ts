@@ -46,7 +46,9 @@ import { unattended } from "../../../ports/logger.ts";
 import { canReach } from "../../local/node/peer-choice.ts";
 import { LOST_CHANNELS_MAX, LostChannels } from "./lost-channels.ts";
 
-type NodeParts = NodeWith<"id" | "clock" | "logger" | "peers" | "cluster" | "view" | "tick">;
+type NodeParts = NodeWith<
+  "id" | "clock" | "logger" | "peers" | "cluster" | "view" | "tick" | "parameters"
+>;
 
 const WAIT_MS = 100;
 const BACKLOG_BYTES = 4 * 1024 * 1024;
@@ -271,7 +273,8 @@ export class SharedChannels extends Channels {
 
   /** A node that does not respond is left out, because messages do not reach its subscribers either. */
   async #askAll(question: Question): Promise<readonly Answer[]> {
-    const others = await survey(this.#others, (id) => this.#ask(id, question, QUESTION_TIMEOUT_MS));
+    const timeoutMs = QUESTION_TIMEOUT_MS * this.#node.parameters.thresholdFactor;
+    const others = await survey(this.#others, (id) => this.#ask(id, question, timeoutMs));
     return [await this.#answer(question, this.#node.id), ...others.values()];
   }
 

@@ -11,7 +11,7 @@ import { Scripts } from "../../../redis/scripts.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, ask } from "../../peers/topics.ts";
 
-type NodeParts = NodeWith<"cluster" | "ports" | "view">;
+type NodeParts = NodeWith<"cluster" | "ports" | "view" | "parameters">;
 
 /** A slower node gets the script when a client sends its text. */
 const SPREAD_TIMEOUT_MS = 500;
@@ -38,9 +38,8 @@ export class SharedScripts extends Scripts {
     const { view, cluster } = this.#node;
     const news = { topic: "script", body: SCRIPT_NEWS.encode(bytesOfText(source)) } as const;
     const others = view.others.filter((id) => view.isUp(id));
-    await Promise.allSettled(
-      others.map((id) => ask(cluster.relay, id, news, SPREAD_TIMEOUT_MS, "client")),
-    );
+    const timeoutMs = SPREAD_TIMEOUT_MS * this.#node.parameters.thresholdFactor;
+    await Promise.allSettled(others.map((id) => ask(cluster.relay, id, news, timeoutMs, "client")));
     return hash;
   }
 }
