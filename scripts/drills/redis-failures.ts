@@ -11,7 +11,8 @@ import type { ClusterProcess } from "../../test/harness/node-process.ts";
 import { until } from "../../test/harness/until.ts";
 
 const FOLDER = join(import.meta.dir, "redis-applications", "push");
-const PROGRAM_MS_MAX = 60_000;
+/** It includes the wait for the start of the other programs. */
+const PROGRAM_MS_MAX = 180_000;
 /** A little more than the default `request-timeout`, so that a transaction that is resent succeeds. */
 const PAUSE_MS = 2600;
 /** Two such items are above the limit of a value. */
@@ -134,16 +135,13 @@ async function connected(command: readonly string[], url: string): Promise<() =>
 
 async function passes(cluster: ClusterProcess, url: string, failure: Failure): Promise<boolean> {
   const { itemBytes = 1, allowed } = failure;
-  const keyOf = (name: string): string => `${failure.name}/${name}`;
-  // One at a time, and before the programs start, so that no `WATCH` fails on a slow machine.
-  for (const name of Object.keys(CLIENTS))
-    await ask(cluster, ["EVAL", FIRST_ITEM, "1", keyOf(name), "x".repeat(itemBytes)]);
-  const clients = await Promise.all(
-    Object.entries(CLIENTS).map(async ([name, command]) => {
-      const key = keyOf(name);
-      return { name, key, run: await connected([...command, key, `${itemBytes}`], url) };
-    }),
-  );
+  const clients: { name: string; key: string; run: () => Promise<string> }[] = [];
+  // One at a time, so that their start does not make a `WATCH` time out on a slow machine.
+  for (const [name, command] of Object.entries(CLIENTS)) {
+    const key = `${failure.name}/${name}`;
+    await ask(cluster, ["EVAL", FIRST_ITEM, "1", key, "x".repeat(itemBytes)]);
+    clients.push({ name, key, run: await connected([...command, key, `${itemBytes}`], url) });
+  }
   let lines: string[] = [];
   await failure.during(cluster, async () => {
     lines = await Promise.all(clients.map(({ run }) => run()));
