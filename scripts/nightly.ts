@@ -47,9 +47,11 @@ export function nightlySteps(seedsMs: number, seed: number): readonly Step[] {
   const drill = (...words: string[]): Step => ({ words, needsMachine: true });
   return [
     { words: ["planted", ...jobs], isSimulated: true },
+    { words: ["planted", "--features", ...jobs], isSimulated: true },
     { words: ["sim:long", "--for", `${seedsMs}ms`, "--keep-going", ...jobs], isSimulated: true },
     { words: ["fuzz", ...tenth, ...seeded] },
-    { words: ["test:system"] },
+    { words: ["test:virtual"], isSimulated: true },
+    { words: ["test:real"] },
     { words: ["test:long"] },
     {
       words: [

@@ -1,11 +1,16 @@
 /**
  * Runs a tier of the tests (docs/internals/testing.md), and ends with the line `N passed, N failed, N skipped`.
  *
- *   bun scripts/test.ts [--tier core|system|all|long] [--measure] [PART-OF-A-PATH...]
+ *   bun scripts/test.ts [--tier quick|virtual|real|all|long] [OPTIONS] [PART-OF-A-PATH...]
  *
- * Parts of paths select files of every tier. `--measure` records the files' times in `timings.json`.
+ *   --without-quick   omits the files that `bun run test` runs
+ *   --measure         records the files' times in `timings.json`
+ *   --jobs 2          the batches that compute at once
+ *
+ * Parts of paths select among the files of the tier, and for `quick` among all.
  * `TESTED_BUILD=jit` or `aot` gives every test that executable.
  */
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import type { Build } from "../src/base/build.ts";
@@ -13,30 +18,29 @@ import { RUNTIME_SETTINGS } from "../src/cli/serve/runtime-settings.ts";
 import { buildExecutable } from "./builds/build-executable.ts";
 import { type Batch, batchesOf } from "./test-run/batches.ts";
 import { buildOf } from "./test-run/builds.ts";
-import { isInMemory } from "./test-run/in-memory.ts";
-import { runTests } from "./test-run/test-run.ts";
-import { hasNightlyForm, testFiles, tierOf } from "./test-run/tiers.ts";
+import { laneCount, runTests } from "./test-run/test-run.ts";
+import { clockOf, hasNightlyForm, isQuick, testFiles } from "./test-run/tiers.ts";
 import { readTimings, writeTimings } from "./test-run/timings.ts";
 import { skipPolicy } from "../test/harness/excuses.ts";
-import { IN_MEMORY_SETTINGS } from "../test/harness/in-memory-settings.ts";
+import { VIRTUAL_SETTINGS } from "../test/harness/virtual-settings.ts";
 
 const ROOT = join(import.meta.dir, "..");
 
 const { values, positionals: filters } = parseArgs({
   allowPositionals: true,
   options: {
-    tier: { type: "string", default: "core" },
+    tier: { type: "string", default: "quick" },
+    "without-quick": { type: "boolean", default: false },
+    jobs: { type: "string" },
     measure: { type: "boolean", default: false },
   },
 });
 const timings = readTimings();
 
-/** A file without a tier runs with the core, where a test fails for it. */
-const isCore = (file: string): boolean => tierOf(file, timings) !== "system";
 const SELECTIONS: Readonly<Record<string, (file: string) => boolean>> = {
-  core: isCore,
-  quick: isCore,
-  system: (file) => !isCore(file),
+  quick: (file) => filters.length > 0 || isQuick(file, timings),
+  virtual: (file) => clockOf(ROOT, file) === "virtual",
+  real: (file) => clockOf(ROOT, file) === "real",
   all: () => true,
   long: (file) => hasNightlyForm(ROOT, file),
 };
@@ -49,10 +53,14 @@ if (isInTier === undefined) {
   process.exit(64);
 }
 const all = testFiles(ROOT);
-const isNamed = (file: string): boolean => filters.some((part) => `./${file}`.includes(part));
-const files = all.filter(filters.length > 0 ? isNamed : isInTier);
+const files = all
+  .filter(isInTier)
+  .filter((file) => filters.length === 0 || filters.some((part) => `./${file}`.includes(part)))
+  .filter((file) => !(values["without-quick"] && isQuick(file, timings)));
 const batches = batchesOf(files, timings, (file) =>
-  buildOf(file, tierOf(file, timings), process.env["TESTED_BUILD"]),
+  clockOf(ROOT, file) === "virtual"
+    ? undefined
+    : buildOf(file, isQuick(file, timings), process.env["TESTED_BUILD"]),
 );
 
 const pathOf = (build: Build, folder: string): string => join(folder, build, "hutch");
@@ -62,27 +70,28 @@ async function prepare(folder: string): Promise<void> {
     await buildExecutable({ outfile: pathOf(build, folder), isAot: build === "aot" });
 }
 
-function variablesOf({ files: own, build }: Batch, folder: string): Record<string, string> {
+function variablesOf({ kind, build }: Batch, folder: string): Record<string, string> {
   return {
     // With the settings that a node gives itself, short simulations take a sixth less CPU time.
     ...RUNTIME_SETTINGS,
-    ...(isInMemory(own) && IN_MEMORY_SETTINGS),
+    ...(kind === "virtual" && VIRTUAL_SETTINGS),
     TEST_BUILDS: folder,
     ...(build !== undefined && { TESTED_PROGRAM: pathOf(build, folder) }),
     ...(values.tier === "long" && { HUTCH_TESTS: "long" }),
   };
 }
 
-const remark = `These were ${files.length} files. \`bun run test:system\` has the other ${all.length - files.length}.`;
+const remark = `These were ${files.length} files. \`.ci/run\` adds the other ${all.length - files.length}.`;
 const outcome = await runTests({
   directory: ROOT,
   batches,
-  hasChecks: values.tier !== "system" && values.tier !== "long",
+  lanes: Number(values.jobs ?? laneCount(availableParallelism(), batches)),
+  hasChecks: values.tier === "quick" || values.tier === "all",
   isMeasured: values.measure,
   skips: skipPolicy(),
   prepare,
   variablesOf,
-  ...(isInTier === isCore && filters.length === 0 && { remark }),
+  ...(values.tier === "quick" && filters.length === 0 && { remark }),
 });
 if (values.measure) {
   const known = [...timings, ...outcome.timings].filter(([file]) => all.includes(file));

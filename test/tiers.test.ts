@@ -1,75 +1,59 @@
-/** Every test file has one tier, and the runner groups and counts files as it promises. */
+/** The runner selects, groups and counts files as it promises. */
 import { expect, test } from "bun:test";
 import { nightlySteps, skippedTestsIn, verdictOf } from "../scripts/nightly.ts";
 import { resultsIn } from "../scripts/test-run/batch-run.ts";
 import { batchesOf, RUN_ALONE } from "../scripts/test-run/batches.ts";
 import { buildOf, ON_THE_JIT } from "../scripts/test-run/builds.ts";
-import { IN_MEMORY } from "../scripts/test-run/in-memory.ts";
 import { laneCount } from "../scripts/test-run/test-run.ts";
-import { BUDGET_SECONDS, isEntryOf, testFiles, tierOf, TIERS } from "../scripts/test-run/tiers.ts";
-import { readTimings } from "../scripts/test-run/timings.ts";
+import {
+  ALWAYS_QUICK,
+  NEVER_QUICK,
+  clockOf,
+  isListed,
+  isQuick,
+  testFiles,
+} from "../scripts/test-run/tiers.ts";
 import { pageText, ROOT } from "./harness/pages.ts";
 import { EXCUSES, skipPolicy } from "./harness/excuses.ts";
 
 const files = testFiles(ROOT);
-const recorded = readTimings();
 
-test("every test file is in exactly one tier of scripts/test-run/tiers.ts", () => {
-  expect(files.length).toBeGreaterThan(500);
-  expect(files.filter((file) => tierOf(file, recorded) === undefined)).toEqual([]);
-  expect(tierOf("test/new-folder/new.test.ts", recorded)).toBeUndefined();
+test("a file has the virtual clock unless it declares real time", () => {
+  const clocks = ["test/tiers.test.ts", "test/e2e/cluster/copies.test.ts"];
+  expect(clocks.map((file) => clockOf(ROOT, file))).toEqual(["virtual", "real"]);
 });
 
-test("every test file has a recorded time; `bun run test --measure FILE` adds one", () => {
-  expect(files.filter((file) => !recorded.has(file))).toEqual([]);
+test("a test of a module is quick unless its recorded time is long, and a listed file stays", () => {
+  const isQuickAt = (file, seconds) => isQuick(file, new Map([[file, { seconds }]]));
+  expect([1, 9].map((seconds) => isQuickAt("test/ring/a.test.ts", seconds))).toEqual([true, false]);
+  expect(isQuick("test/new-folder/new.test.ts", new Map())).toBe(true);
+  expect(isQuickAt("test/tidy.test.ts", 9)).toBe(true);
+  expect(isQuickAt("test/e2e/a.test.ts", 0)).toBe(false);
 });
 
-test.each(["core", "system"])("the recorded times of the %s tier are within its budget", (tier) => {
-  const own = files.filter((file) => tierOf(file, recorded) === tier);
-  const seconds = own.reduce((sum, file) => sum + (recorded.get(file)?.seconds ?? 0), 0);
-  expect(seconds).toBeLessThanOrEqual(BUDGET_SECONDS[tier]);
-});
-
-test("a slow test of a module moves to the system tier, and a listed file stays", () => {
-  const tierAt = (file, seconds) => tierOf(file, new Map([[file, { seconds }]]));
-  expect([1, 9].map((seconds) => tierAt("test/ring/a.test.ts", seconds))).toEqual([
-    "core",
-    "system",
-  ]);
-  expect([tierAt("test/tidy.test.ts", 9), tierAt("test/e2e/a.test.ts", 0)]).toEqual([
-    "core",
-    "system",
-  ]);
-});
-
-test("system tests get the compiled build, unless they are listed or a variable decides", () => {
+test("real tests get the compiled build, unless they are quick or listed, or a variable decides", () => {
   const [plain, listed] = ["test/e2e/rest/a.test.ts", "test/released/rolling-jit.test.ts"];
-  expect([buildOf(plain, "system"), buildOf(listed, "system"), buildOf(plain, "core")]).toEqual([
-    "aot",
-    "jit",
-    "jit",
-  ]);
-  expect([buildOf(plain, "system", "jit"), buildOf(listed, "system", "aot")]).toEqual([
-    "jit",
-    "aot",
-  ]);
-  expect(() => buildOf(plain, "system", "fast")).toThrow("want jit or aot");
-  expect(batchesOf([plain, listed], new Map(), (file) => buildOf(file, "system"))).toMatchObject([
+  const builds = [buildOf(plain, false), buildOf(listed, false), buildOf(plain, true)];
+  expect(builds).toEqual(["aot", "jit", "jit"]);
+  expect([buildOf(plain, false, "jit"), buildOf(listed, false, "aot")]).toEqual(["jit", "aot"]);
+  expect(() => buildOf(plain, false, "fast")).toThrow("want jit or aot");
+  expect(batchesOf([plain, listed], new Map(), (file) => buildOf(file, false))).toMatchObject([
     { files: [plain], build: "aot" },
     { files: [listed], build: "jit" },
   ]);
 });
 
-test("every entry of a tier names a test file", () => {
-  const entries = [...Object.values(TIERS).flat(), ...ON_THE_JIT, ...IN_MEMORY];
-  expect(entries.filter((entry) => !files.some((file) => isEntryOf(entry, file)))).toEqual([]);
+test("every entry of a list names a test file", () => {
+  const entries = [...ALWAYS_QUICK, ...NEVER_QUICK, ...ON_THE_JIT];
+  expect(entries.filter((entry) => !files.some((file) => isListed([entry], file)))).toEqual([]);
 });
 
-test(".ci/run calls the README's command, and then the system tier", () => {
+test(".ci/run calls the README's command, and then both clocks without its files", () => {
   expect(pageText("README.md")).toMatch(/^npx -y bun@1\.5\.0 run test /m);
-  expect(pageText(".ci/run").match(/^run_tier \S+/gm)).toEqual([
+  expect(pageText(".ci/run").match(/^run_tier .*/gm)).toEqual([
     "run_tier test",
-    "run_tier test:system",
+    "run_tier test:virtual --without-quick",
+    "run_tier test:real --without-quick",
   ]);
 });
 
@@ -78,41 +62,34 @@ test("batches hold each file once, keep waiting files apart, and begin with the 
   const timings = new Map(
     Object.entries({ a: timing(30), b: timing(20, 1), c: timing(5), d: timing(90), e: timing(2) }),
   );
-  expect(batchesOf(["new", "e", "d", "c", "b", "a", "z"], timings)).toEqual([
-    { files: ["d"], seconds: 90, isWaiting: false },
-    { files: ["a", "c"], seconds: 35, isWaiting: false },
-    { files: ["b"], seconds: 20, isWaiting: true },
-    { files: ["e", "new", "z"], seconds: 4, isWaiting: false },
-  ]);
-});
-
-test("simulations share long batches of their own, and need no executable", () => {
-  const simulations = ["test/simulator/a", "test/simulator/b"];
-  const timings = new Map(simulations.map((file) => [file, { seconds: 60, cpuSeconds: 1 }]));
-  expect(batchesOf(["a", ...simulations, "z"], timings, () => "aot")).toEqual([
-    { files: simulations, seconds: 120, isWaiting: false },
-    { files: ["a", "z"], seconds: 2, isWaiting: false, build: "aot" },
+  expect(batchesOf(["new", "e", "d", "c", "b", "a", "z"], timings, () => "aot")).toMatchObject([
+    { files: ["d"], seconds: 90, kind: "computing" },
+    { files: ["a", "c"], seconds: 35, kind: "computing" },
+    { files: ["e", "new", "z"], seconds: 4, kind: "computing" },
+    { files: ["b"], seconds: 20, kind: "waiting" },
   ]);
 });
 
 test.each([
-  [15, [2, 2, 2]],
-  [60, [2, 2, 2]],
-  [10, [4, 2]],
-  [100, [1, 1, 1, 1, 1, 1]],
-])("tests in memory of %d s each share batches of their own", (seconds, lengths) => {
-  const inMemory = [..."abcdef"].map((name) => `test/cluster/${name}`);
-  const timings = new Map(inMemory.map((file) => [file, { seconds, cpuSeconds: seconds }]));
-  const batches = batchesOf(["a", ...inMemory, "z"], timings);
-  expect(batches.pop()!.files).toEqual(["a", "z"]);
-  expect(batches.map((batch) => batch.files.length)).toEqual(lengths);
+  [10, [3, 3, 3, 3]],
+  [60, [2, 2, 2, 2, 2, 2]],
+])("virtual tests of %d s each come first, in batches without an executable", (seconds, sizes) => {
+  const virtual = [..."bcdefghijklm"];
+  const timings = new Map(virtual.map((file) => [file, { seconds, cpuSeconds: 1 }]));
+  const batches = batchesOf(["a", ...virtual], timings, (file) =>
+    file === "a" ? "aot" : undefined,
+  );
+  expect(batches.pop()!.files).toEqual(["a"]);
+  expect(batches.map((batch) => [batch.kind, batch.build, batch.files.length])).toEqual(
+    sizes.map((size) => ["virtual", undefined, size]),
+  );
 });
 
 test("a file that runs alone exists, and has the last batch for itself", () => {
   expect(files).toEqual(expect.arrayContaining([...RUN_ALONE]));
-  expect(batchesOf(["a", RUN_ALONE[0]!, "z"], new Map())).toMatchObject([
+  expect(batchesOf(["a", RUN_ALONE[0]!, "z"], new Map(), () => "aot")).toMatchObject([
     { files: ["a", "z"] },
-    { files: [RUN_ALONE[0]], isAlone: true },
+    { files: [RUN_ALONE[0]], kind: "alone" },
   ]);
 });
 
@@ -122,8 +99,10 @@ test("a process that fails although its report has no failure counts as one", ()
   expect(resultsIn(report, ["a"], "SIGSEGV").failed).toEqual([expect.stringContaining("SIGSEGV")]);
 });
 
-test("half of the cores compute, at least two and at most eight", () => {
-  expect([1, 2, 5, 6, 16, 64].map(laneCount)).toEqual([2, 2, 2, 3, 8, 8]);
+test("each core takes a virtual batch, and half of them a real one: at least two, and at most eight", () => {
+  const lanesOf = (kind) => [1, 2, 5, 6, 16, 64].map((cores) => laneCount(cores, [{ kind }]));
+  expect(lanesOf("virtual")).toEqual([1, 2, 5, 6, 16, 64]);
+  expect(lanesOf("computing")).toEqual([2, 2, 2, 3, 8, 8]);
 });
 
 test("the nightly run calls scripts that exist, and every drill among them", () => {

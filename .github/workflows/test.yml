@@ -25,7 +25,7 @@ jobs:
       # Root installs the prerequisites, and has the privileges of every test.
       - run: sudo env "PATH=$PATH" CI=true TEST_SKIPS=optional .ci/run
 
-  # The README's commands on the other platforms. The system tier needs Linux and its servers.
+  # The README's commands on the other platforms. The other real tests need Linux and its servers.
   core:
     strategy:
       fail-fast: false

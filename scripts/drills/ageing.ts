@@ -1,7 +1,7 @@
 /**
  * `bun run drill:ageing`: three real nodes go through a compressed year under load, in about ten minutes.
  *
- *   --short              two months with less data, as in the system tests
+ *   --short              two months with less data, as in CI
  *   --rest-seconds 180   the time within which the disk space has to return at each rest. The collection of
  *                        tombstones writes for up to `gc-delay`, and the 30 s of rest begin after that.
  *   --seed 1             --logs DIR    keeps the logs of the nodes

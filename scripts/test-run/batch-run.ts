@@ -6,15 +6,15 @@
  */
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { isSimulated } from "./batches.ts";
+import type { Batch } from "./batches.ts";
 import type { Timing } from "./timings.ts";
 
 /** The limit of a test that names no other. A busy machine is no failure. */
 const TEST_MS_MAX = 300_000;
 /** A process that is still running after this time is killed, and its batch fails. */
 const BATCH_MS_MAX = 30 * 60_000;
-/** A batch in the background gets only idle time, so it can last as long as the whole run. */
-const BACKGROUND_MS_MAX = 2 * BATCH_MS_MAX;
+/** A virtual batch has the same result with any share of a core, so this only ends one that hangs. */
+const VIRTUAL_MS_MAX = 3 * BATCH_MS_MAX;
 
 /** A line of `meter.ts`. `file` is the one whose test has ended, or "" at the start. */
 export interface Reading extends Timing {
@@ -37,18 +37,17 @@ export interface BatchOptions {
   readonly scratch: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly isMeasured: boolean;
-  /** The process has the lowest priority, and each test may take the time of the whole batch. */
-  readonly isBackground: boolean;
 }
 
-export async function runBatch(files: readonly string[], options: BatchOptions): Promise<Results> {
-  const { directory, scratch, environment, isMeasured, isBackground } = options;
-  const timeoutMs = isBackground ? BACKGROUND_MS_MAX : TEST_MS_MAX;
+export async function runBatch({ kind, files }: Batch, options: BatchOptions): Promise<Results> {
+  const { directory, scratch, environment, isMeasured } = options;
+  const isVirtual = kind === "virtual";
+  const timeoutMs = isVirtual ? VIRTUAL_MS_MAX : TEST_MS_MAX;
   const [report, log, meter] = [`${scratch}.xml`, `${scratch}.log`, `${scratch}.meter`];
   const command = [
-    ...(isBackground ? ["nice", "-n", "19"] : []),
     ...[process.execPath, "test", `--timeout=${timeoutMs}`, "--only-failures"],
     ...["--reporter=junit", "--reporter-junit-suites=flat", `--reporter-outfile=${report}`],
+    ...(isVirtual ? ["--preload", join(import.meta.dir, "traps.ts")] : []),
     ...(isMeasured ? ["--preload", join(import.meta.dir, "meter.ts")] : []),
     // Without the dot a path is a name filter, which could match other files.
     ...files.map((file) => `./${file}`),
@@ -64,14 +63,14 @@ export async function runBatch(files: readonly string[], options: BatchOptions):
       TEST_TIMEOUT_MS: `${timeoutMs}`,
     },
     stdio: ["ignore", descriptor, descriptor],
-    timeout: isBackground ? BACKGROUND_MS_MAX : BATCH_MS_MAX,
+    timeout: isVirtual ? VIRTUAL_MS_MAX : BATCH_MS_MAX,
     killSignal: "SIGKILL",
   });
   closeSync(descriptor);
   await child.exited;
   const ending = child.signalCode ?? child.exitCode!;
   const counts = resultsIn(textOf(report), files, ending);
-  return { ...counts, output: textOf(log), timings: timingsIn(textOf(meter)) };
+  return { ...counts, output: textOf(log), timings: timingsIn(textOf(meter), isVirtual) };
 }
 
 /** @param ending the exit code of the process, or the signal that ended it */
@@ -113,7 +112,7 @@ function attributeIn(attributes: string, name: string): string {
   return value.replace(/&(#?\w+);/g, (_, entity: string) => ENTITIES[entity] ?? " ");
 }
 
-function timingsIn(text: string): Results["timings"] {
+function timingsIn(text: string, isVirtual: boolean): Results["timings"] {
   const readings: Reading[] = text
     .split("\n")
     .filter(Boolean)
@@ -121,12 +120,9 @@ function timingsIn(text: string): Results["timings"] {
   const lastOnes = readings.filter(({ file }, index) => file !== readings[index + 1]?.file);
   return lastOnes.slice(1).map(({ file, seconds, cpuSeconds }, index) => {
     const before = lastOnes[index]!;
-    // A simulation waits for nothing but a core.
+    // A virtual test waits for nothing but a core.
     const cpu = cpuSeconds - before.cpuSeconds;
-    return [
-      file,
-      { seconds: isSimulated([file]) ? cpu : seconds - before.seconds, cpuSeconds: cpu },
-    ];
+    return [file, { seconds: isVirtual ? cpu : seconds - before.seconds, cpuSeconds: cpu }];
   });
 }
 

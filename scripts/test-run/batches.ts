@@ -6,15 +6,14 @@
  * same predecessors in its process on every machine and in every run.
  */
 import type { Build } from "../../src/base/build.ts";
-import { isInMemory } from "./in-memory.ts";
 import { type Timings, UNMEASURED } from "./timings.ts";
 
 /** Longer batches share more, and leave a core idle for longer at the end of a run. */
-const BATCH_SECONDS_MAX = 40;
-/** Each batch of simulations spends up to 10 s on warming up the JIT. */
-const SIMULATED_SECONDS_MAX = 150;
-/** Other tests in memory warm it up as well. Their batches are as long, if that leaves about this many. */
-const IN_MEMORY_BATCHES_MIN = 3;
+const REAL_SECONDS_MAX = 40;
+/** Each virtual batch spends up to 10 s on warming up the JIT. */
+const VIRTUAL_SECONDS_MAX = 120;
+/** Virtual batches are shorter if there would be fewer than these. */
+const VIRTUAL_BATCHES_MIN = 4;
 /** A file waits for timers if it takes this long, and uses at most this share of a core. */
 const WAITING_SECONDS_MIN = 3;
 const WAITING_SHARE_MAX = 0.45;
@@ -33,58 +32,58 @@ export const RUN_ALONE: readonly string[] = [
   "test/released/rolling-jit.test.ts",
 ];
 
+/**
+ * In the order in which they run. A `waiting` batch mostly waits, so it runs in addition to those that keep the cores
+ * busy. One that is `alone` has a single file.
+ */
+const BATCH_KINDS = ["virtual", "computing", "waiting", "alone"] as const;
+export type BatchKind = (typeof BATCH_KINDS)[number];
+
 export interface Batch {
+  readonly kind: BatchKind;
   readonly files: readonly string[];
   readonly seconds: number;
-  /** Its files mostly wait, so it can run in addition to those that keep the cores busy. */
-  readonly isWaiting: boolean;
-  /** It has one file, which runs when everything else has ended. */
-  readonly isAlone?: true;
-  /** The executable that its tests start. Simulations start none. */
+  /** The executable that its tests start. */
   readonly build?: Build;
 }
 
-/** Such files run in virtual time, so they give the same result with any share of a core. */
-export function isSimulated(files: readonly string[]): boolean {
-  return files.every((file) => file.startsWith("test/simulator/"));
-}
-
-/** Returns the batches, the longest first, and then those that run alone. */
+/**
+ * Returns the batches by kind, and the longest of each first.
+ *
+ * @param buildOf `undefined` for a file on the virtual clock
+ */
 export function batchesOf(
   files: readonly string[],
   timings: Timings,
-  buildOf?: (file: string) => Build,
+  buildOf: (file: string) => Build | undefined,
 ): Batch[] {
   const singles = files.toSorted().map((file): Batch => {
     const { seconds, cpuSeconds } = timings.get(file) ?? UNMEASURED;
-    const isMostlyIdle =
-      seconds >= WAITING_SECONDS_MIN &&
-      cpuSeconds <= seconds * WAITING_SHARE_MAX &&
-      !UNMETERED.some((start) => file.startsWith(start));
-    return {
-      files: [file],
-      seconds,
-      isWaiting: isMostlyIdle && !isSimulated([file]),
-      ...(RUN_ALONE.includes(file) && { isAlone: true }),
-      ...(buildOf !== undefined && !isSimulated([file]) && { build: buildOf(file) }),
-    };
+    const build = buildOf(file);
+    if (build === undefined) return { kind: "virtual", files: [file], seconds };
+    return { kind: realKindOf(file, seconds, cpuSeconds), files: [file], seconds, build };
   });
-  const shared = singles.filter(({ isAlone }) => !isAlone);
-  const groups = Map.groupBy(
-    shared,
-    ({ files: own, isWaiting, build }) =>
-      `${isSimulated(own)} ${isInMemory(own)} ${isWaiting} ${build}`,
-  );
-  return [
-    ...[...groups.values()].flatMap(merged).sort((a, b) => b.seconds - a.seconds),
-    ...singles.filter(({ isAlone }) => isAlone),
-  ];
+  const groups = Map.groupBy(singles, ({ kind, build }) => `${kind} ${build}`);
+  const rankOf = ({ kind }: Batch): number => BATCH_KINDS.indexOf(kind);
+  return [...groups.values()]
+    .flatMap(merged)
+    .sort((a, b) => rankOf(a) - rankOf(b) || b.seconds - a.seconds);
 }
 
-/** Merges neighbours, which mostly test the same code. */
-function merged(singles: readonly Batch[]): Batch[] {
+function realKindOf(file: string, seconds: number, cpuSeconds: number): BatchKind {
+  if (RUN_ALONE.includes(file)) return "alone";
+  const isMostlyIdle = seconds >= WAITING_SECONDS_MIN && cpuSeconds <= seconds * WAITING_SHARE_MAX;
+  const isMetered = !UNMETERED.some((start) => file.startsWith(start));
+  return isMostlyIdle && isMetered ? "waiting" : "computing";
+}
+
+/** Merges neighbours of one kind, which mostly test the same code. */
+function merged(singles: readonly Batch[]): readonly Batch[] {
+  const { kind } = singles[0]!; // No group is empty.
+  if (kind === "alone") return singles;
+  const share = singles.reduce((sum, { seconds }) => sum + seconds, 0) / VIRTUAL_BATCHES_MIN;
+  const secondsMax = kind === "virtual" ? Math.min(VIRTUAL_SECONDS_MAX, share) : REAL_SECONDS_MAX;
   const batches: Batch[] = [];
-  const secondsMax = secondsMaxOf(singles);
   for (const next of singles) {
     const last = batches.at(-1);
     if (last === undefined || last.seconds + next.seconds > secondsMax) batches.push(next);
@@ -94,12 +93,4 @@ function merged(singles: readonly Batch[]): Batch[] {
     }
   }
   return batches;
-}
-
-function secondsMaxOf(singles: readonly Batch[]): number {
-  const files = singles.flatMap((single) => single.files);
-  if (isSimulated(files)) return SIMULATED_SECONDS_MAX;
-  if (!isInMemory(files)) return BATCH_SECONDS_MAX;
-  const share = singles.reduce((sum, { seconds }) => sum + seconds, 0) / IN_MEMORY_BATCHES_MIN;
-  return Math.min(SIMULATED_SECONDS_MAX, Math.max(BATCH_SECONDS_MAX, share));
 }

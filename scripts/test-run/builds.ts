@@ -1,13 +1,13 @@
 /**
  * Which executable the tests of a file start (docs/internals/testing.md#the-two-builds).
  *
- * The system tests start thousands of processes, so they get the one that is compiled ahead of time. The default build
- * is what users get, so it runs the core and the files below.
+ * The real tests start thousands of processes, so most get the one that is compiled ahead of time. The default build
+ * is what users get, so it runs the quick files and those below.
  */
 import type { Build } from "../../src/base/build.ts";
-import { isEntryOf, type Tier } from "./tiers.ts";
+import { isListed } from "./tiers.ts";
 
-/** As the entries of a tier. */
+/** Folders and files below `test`, without their suffix. */
 export const ON_THE_JIT: readonly string[] = [
   // The README's cluster, and the installations.
   ...["docs/readme", "docs/deploy", "e2e/install/", "ops/"],
@@ -18,8 +18,8 @@ export const ON_THE_JIT: readonly string[] = [
 ];
 
 /** @param wanted the variable `TESTED_BUILD`, which decides for all files */
-export function buildOf(file: string, tier: Tier | undefined, wanted = ""): Build {
+export function buildOf(file: string, isQuick: boolean, wanted = ""): Build {
   if (wanted === "jit" || wanted === "aot") return wanted;
   if (wanted !== "") throw new Error(`Cannot use TESTED_BUILD=${wanted}: want jit or aot`);
-  return tier === "system" && !ON_THE_JIT.some((entry) => isEntryOf(entry, file)) ? "aot" : "jit";
+  return isQuick || isListed(ON_THE_JIT, file) ? "jit" : "aot";
 }

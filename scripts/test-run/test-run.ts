@@ -2,17 +2,15 @@
  * Runs checks and batches of tests side by side, prints a line for each that ends, and closes with what
  * was skipped, what failed, and the line `N passed, N failed, N skipped`.
  *
- * A lane runs one process after the other, with ports of its own (`test/harness/free-port.ts`). Most lanes take the
- * batches that compute, the longest first, and then the simulations that are left. One more lane takes those that
- * mostly wait. Another one gives the idle time of the cores to simulations, at the lowest priority, and needs no
- * ports. A batch that runs alone follows the lanes and the checks. Every step runs even if another has failed, so that
- * one run shows all errors.
+ * A lane runs one process after the other, with ports of its own (`test/harness/free-port.ts`). The lanes take the
+ * virtual batches, and then the real ones that compute. One more lane takes those that mostly wait. A batch that runs
+ * alone follows the lanes and the checks. Every step runs even if another has failed, so that one run shows all errors.
  */
 import { mkdtempSync, rmSync } from "node:fs";
-import { availableParallelism, tmpdir } from "node:os";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Results, runBatch } from "./batch-run.ts";
-import { type Batch, isSimulated } from "./batches.ts";
+import type { Batch } from "./batches.ts";
 import type { Timing } from "./timings.ts";
 import { isExcused, refusal, type SkipPolicy } from "../../test/harness/excuses.ts";
 
@@ -32,9 +30,11 @@ export interface TestRun {
   readonly batches: readonly Batch[];
   readonly hasChecks: boolean;
   readonly isMeasured: boolean;
+  /** The batches that compute at once. */
+  readonly lanes: number;
   /** A skip that this does not accept counts as a failure. */
   readonly skips: SkipPolicy;
-  /** Builds what the tests share into `folder`. Simulations need none of it, and begin meanwhile. */
+  /** Builds what the tests share into `folder`. Virtual batches need none of it, and begin meanwhile. */
   readonly prepare?: (folder: string) => Promise<void>;
   readonly variablesOf?: (batch: Batch, folder: string) => Readonly<Record<string, string>>;
   /** Printed before the closing line. */
@@ -46,8 +46,9 @@ export interface Outcome {
   readonly timings: ReadonlyMap<string, Timing>;
 }
 
-/** The number of computing lanes: half of the cores, because some files start whole clusters. */
-export function laneCount(cores: number): number {
+/** A virtual batch takes one core. A real one may start a whole cluster, which takes two. */
+export function laneCount(cores: number, batches: readonly Batch[]): number {
+  if (batches.every(({ kind }) => kind === "virtual")) return cores;
   return Math.min(LANES_MAX, Math.max(LANES_MIN, Math.floor(cores / 2)));
 }
 
@@ -82,58 +83,33 @@ async function runBatches(
   progress: Progress,
   checks: Promise<void>,
 ): Promise<void> {
-  const { directory, batches, isMeasured, variablesOf } = run;
+  const { directory, batches, isMeasured, variablesOf, lanes } = run;
   const fail = (failure: string, output = ""): void =>
     progress.add("tests", { ...NOTHING, failed: [failure], output });
   if (batches.length === 0) return fail("no test file was selected");
-  const {
-    alone = [],
-    simulations = [],
-    waiting = [],
-    computing = [],
-  } = Object.groupBy(batches, kindOf);
-  const lanes = laneCount(availableParallelism()) + 1;
-  const runLane = async (lane: number, next: () => Batch | undefined): Promise<void> => {
-    for (let batch = next(); batch !== undefined; batch = next()) {
-      const environment = {
-        ...variablesOf?.(batch, folder),
-        TEST_LANE: `${lane}`,
-        TEST_LANES: `${lanes}`,
-      };
-      const scratch = join(folder, `batch-${batches.indexOf(batch)}`);
-      const isBackground = lane === 0 && isSimulated(batch.files);
-      const options = { directory, scratch, environment, isMeasured, isBackground };
-      const results = await runBatch(batch.files, options);
-      progress.add(nameOf(batch), judged(results, run.skips), batch.seconds);
-    }
-  };
-  const background = runLane(0, () => simulations.pop());
-  try {
-    await run.prepare?.(folder);
-  } catch (thrown) {
-    fail("the build of the program that the tests start", Bun.inspect(thrown));
-    simulations.length = 0;
-    return background;
-  }
-  const sideBySide = Array.from({ length: lanes }, (_, lane) =>
-    runLane(
-      lane,
-      () =>
-        (lane === 0 ? undefined : (computing.shift() ?? simulations.shift())) ?? waiting.shift(),
-    ),
+  const isBuilt = Promise.resolve(run.prepare?.(folder)).then(
+    () => true,
+    (thrown) => (fail("the build of the program that the tests start", Bun.inspect(thrown)), false),
   );
-  await Promise.all([checks, ...sideBySide, background]);
-  await runLane(0, () => alone.shift());
-}
-
-function kindOf({
-  files,
-  isAlone,
-  isWaiting,
-}: Batch): "alone" | "simulations" | "waiting" | "computing" {
-  if (isAlone) return "alone";
-  if (isSimulated(files)) return "simulations";
-  return isWaiting ? "waiting" : "computing";
+  const runLane = async (lane: number, ...queues: readonly Batch[][]): Promise<void> => {
+    for (const queue of queues)
+      for (let batch = queue.shift(); batch !== undefined; batch = queue.shift()) {
+        if (batch.kind !== "virtual" && !(await isBuilt)) return;
+        const environment = {
+          ...variablesOf?.(batch, folder),
+          TEST_LANE: `${lane}`,
+          TEST_LANES: `${lanes + 1}`,
+        };
+        const scratch = join(folder, `batch-${batches.indexOf(batch)}`);
+        const results = await runBatch(batch, { directory, scratch, environment, isMeasured });
+        progress.add(nameOf(batch), judged(results, run.skips), batch.seconds);
+      }
+  };
+  const byKind = Object.groupBy(batches, ({ kind }) => kind);
+  const { virtual = [], computing = [], waiting = [], alone = [] } = byKind;
+  const busy = Array.from({ length: lanes }, (_, at) => runLane(at, virtual, computing, waiting));
+  await Promise.all([checks, isBuilt, ...busy, runLane(lanes, waiting)]);
+  await runLane(0, alone);
 }
 
 function judged(results: Results, policy: SkipPolicy): Results {

@@ -1,8 +1,7 @@
 /**
  * How long each test file takes, as `bun run test:all --measure` has recorded it in `timings.json`.
  *
- * The table decides how files are grouped and ordered, and the tier of a module's tests. A file that it
- * lacks still runs, but `test/tiers.test.ts` fails for it.
+ * The table only groups and orders the files, and chooses the quick ones. A new file needs no row.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** `hutch/next` as Next.js calls it: two servers of one application, on a whole node in this process. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

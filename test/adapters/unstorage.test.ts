@@ -1,4 +1,5 @@
 /** `hutch/unstorage` in a storage, on a whole node in this process. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createStorage } from "unstorage";
 import hutchDriver from "../../src/adapters/unstorage.ts";

@@ -1,4 +1,5 @@
 /** `hutch/workers`: every call of a KV namespace, on a whole node in this process. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { KvNamespace } from "../../src/adapters/workers.ts";
 import { HutchClient } from "../../src/client/index.ts";

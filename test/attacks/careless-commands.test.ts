@@ -1,4 +1,5 @@
 /** What a person does by mistake with a token, and what a command makes that others could reach. */
+// Needs real time.
 import { expect, spyOn, test } from "bun:test";
 import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** Somebody who may name keys, and a person who copies what a command has shown into a shell. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { commandToResolve } from "../../src/cli/keys/keys.ts";
 

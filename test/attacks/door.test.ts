@@ -1,4 +1,5 @@
 /** A node that is not ready yet has a port already, and nobody knows who knocks. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { freePort } from "../harness/free-port.ts";

@@ -1,4 +1,5 @@
 /** Somebody who was let in and goes on and on: what a token began ends soon after the token does. */
+// Needs real time.
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "bun:test";
 import { Access } from "../../src/http/gate/access.ts";

@@ -2,6 +2,7 @@
  * A token for `users/eu/*` that tries everything the contract has to learn of, or touch, what is outside. What is there bears marks: no answer may show one, whatever
  * its status.
  */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { ROUTES } from "../../src/http/routes.ts";

@@ -1,4 +1,5 @@
 /** Somebody else on the machine, before and beside the files that hold secrets. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { chmodSync, closeSync, openSync, readFileSync, readSync, statSync } from "node:fs";
 import { renameSync, symlinkSync, writeFileSync } from "node:fs";

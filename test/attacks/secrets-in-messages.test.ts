@@ -1,4 +1,5 @@
 /** Files with secrets that are taken for each other: their reader says what it is, and never a word of what is in it. */
+// Needs real time.
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

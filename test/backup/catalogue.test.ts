@@ -1,4 +1,5 @@
 /** The choice among the backups of a place, their retention, and the history of a key, with the real commands. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { Site, type Store, backupsIn, expectExit, expectFailure } from "./fixture.ts";

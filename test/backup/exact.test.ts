@@ -1,4 +1,5 @@
 /** `restore --exact`, `--changed-since` and `--list`, repeated selections, and the reports of import and export. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { runInTerminal } from "../harness/node-process.ts";

@@ -1,5 +1,6 @@
 /** The way from a lost key to the backup that has it, and restores that meet a bucket which cannot take everything. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { WHY_NO_S3 } from "../harness/s3-server.ts";
@@ -16,8 +17,6 @@ import { hutch } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
 import { midway } from "./gate.ts";
 import { testUnless } from "../harness/skips.ts";
-
-setDefaultTimeout(120_000);
 
 const site = new Site();
 let store: Store;

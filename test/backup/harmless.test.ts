@@ -1,4 +1,5 @@
 /** On three real nodes, a rollback loses no good key, and says what it cannot undo. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

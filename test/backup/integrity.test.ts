@@ -1,4 +1,5 @@
 /** A backup is whole, or `save`, `verify` and `restore` say that it is not. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";

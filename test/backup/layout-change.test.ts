@@ -1,4 +1,5 @@
 /** Commands that read a whole bucket stall in the middle, while three real nodes grow to five. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { Client } from "../../src/client/client.ts";

@@ -1,4 +1,5 @@
 /** Restores of values at the edge of what a cluster holds, and of backups in unusual orders. */
+// Needs real time.
 import { afterAll, beforeAll, expect, setSystemTime, test } from "bun:test";
 import { writeFileSync, readFileSync } from "node:fs";
 import { planRestore } from "../../src/causality/restore-plan.ts";

@@ -1,4 +1,5 @@
 /** One suite for both kinds of place. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";

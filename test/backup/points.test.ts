@@ -1,4 +1,5 @@
 /** Recovery points and partial backups, with the real commands. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   cpSync,

@@ -1,4 +1,5 @@
 /** The time of the last good backup, from `reportBackup()` to the metric of real nodes. */
+// Needs real time.
 import { describe, expect, spyOn, test } from "bun:test";
 import { join } from "node:path";
 import { observeWith } from "../../src/backup/observer/observer.ts";

@@ -1,4 +1,5 @@
 /** What a restore without `--overwrite` brings back, what it leaves, and how it counts both. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   COLLECTING,

@@ -1,4 +1,5 @@
 /** A bad day on three real nodes, undone by the commands of "Undo a mistake" in docs/backup.md alone. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { blocksOf, pageText, stepsOf } from "../harness/pages.ts";
 import { until } from "../harness/until.ts";

@@ -6,7 +6,8 @@
  * All of them listen on loopback. The commands have dummy credentials and trust the authority of the tests. They
  * get a host name only after a request for a loopback address has shown that they use the tunnel.
  */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { makeCertificate } from "../../src/cli/cluster/certificates.ts";
 import { S3Proxy, refusal } from "../support/s3-proxy.ts";
@@ -15,8 +16,6 @@ import { describeUnless } from "../harness/skips.ts";
 import { testAuthority } from "../support/test-certificates.ts";
 import { Tunnel } from "../support/tunnel.ts";
 import { Site, type Store, backupsIn, expectFailure, verify } from "./fixture.ts";
-
-setDefaultTimeout(120_000);
 
 const PLACE = "s3://backups/nightly";
 const CHINA = "s3.cn-north-1.amazonaws.com.cn";

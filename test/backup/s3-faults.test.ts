@@ -1,4 +1,5 @@
 /** Object storage on a bad day: two real servers, behind a proxy that adds the faults of the reference of S3. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { S3Place } from "../../src/backup/places/s3-place.ts";

@@ -1,4 +1,5 @@
 /** Object storage and the issuers of credentials as mocks. Every address in these tests is that of a mock on loopback. */
+// Needs real time.
 import { afterAll, afterEach, describe, expect, setSystemTime, spyOn, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { observeWith } from "../../src/backup/observer/observer.ts";

@@ -1,4 +1,5 @@
 /** Backups go on in places that refuse some operations, and a failing service is noticed. */
+// Needs real time.
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { chownSync, mkdirSync, readdirSync, statSync } from "node:fs";

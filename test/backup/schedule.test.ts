@@ -1,4 +1,5 @@
 /** The commands of the systemd service and of the Kubernetes CronJob, run against a real node. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

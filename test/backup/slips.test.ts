@@ -1,4 +1,5 @@
 /** An operator strays from the runbook of docs/backup.md. Each slip is harmless, or the output shows the way back. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { hutch } from "../harness/node-process.ts";
 import { expectExit, Site, type Store } from "./fixture.ts";

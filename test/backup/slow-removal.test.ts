@@ -1,4 +1,5 @@
 /** A removal from an archive whose listing takes an hour. */
+// Needs real time.
 import { afterEach, beforeEach, expect, jest, test } from "bun:test";
 import { SnapshotArchive } from "../../src/backup/snapshots/archive.ts";
 import { removeUploaded } from "../../src/backup/snapshots/removal.ts";

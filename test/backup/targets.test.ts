@@ -1,4 +1,5 @@
 /** Where backups go, which ones `--keep` removes, and what a failing target leaves behind. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** The ways back after a mistake: `--overwrite`, `--undelete` and `hutch import --mode write`. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { jsonBody } from "../released/cluster.ts";
 import { hutchProgram } from "../harness/program.ts";

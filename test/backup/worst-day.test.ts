@@ -1,4 +1,5 @@
 /** A cluster is backed up under load and loses all disks. More than `gc-delay` later a new cluster gets every key back. */
+// Needs real time.
 import { expect } from "bun:test";
 import { rmSync } from "node:fs";
 import { jsonBody } from "../released/cluster.ts";

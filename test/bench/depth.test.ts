@@ -1,4 +1,5 @@
 /** The store that `bench/depth.ts` writes table by table has to stay one that a node takes for its own. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { BuiltStore } from "../../bench/depth/built-store.ts";
 import { DepthNode } from "../../bench/depth/depth-node.ts";

@@ -1,4 +1,5 @@
 /** The benches' gRPC client against a server that sends scripted frames: only a right response counts as a success. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { CallLoad } from "../../bench/support/call-load.ts";
 import { etcdClient, etcdCreator } from "../../bench/support/etcd-client.ts";

@@ -1,4 +1,5 @@
 /** The load generator of the benches against a server that spoils its answers in known ways. */
+// Needs real time.
 import { afterEach, describe, expect, test } from "bun:test";
 import { Load, type LoadOptions } from "../../src/load/load-generator.ts";
 import { hutchProtocol } from "../../src/load/protocol.ts";

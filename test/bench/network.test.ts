@@ -1,4 +1,5 @@
 /** The bad network does what it is told, and the ledgers of its bench notice a faulty store. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { type Kind, counts, deletes, writes } from "../../bench/network/ledgers.ts";

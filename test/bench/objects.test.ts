@@ -2,6 +2,7 @@
  * What a request makes of garbage. Processor time cannot be held by a test on a machine that others use; objects can: code that wraps a parameter once more, or
  * makes a function async, sees it here. The bounds leave a third for what the runtime does differently from version to version.
  */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { objectsOf } from "../../bench/support/heap-objects.ts";
 import { type LocalNodes, startLocalNodes } from "../../bench/support/local-nodes.ts";

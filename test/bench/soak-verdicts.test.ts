@@ -1,4 +1,5 @@
 /** The checks of `bench/soak.ts` can fail: each gets a series, a log or a store that is wrong. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { KeyLedger, type KeySet } from "../../bench/soak/application/key-ledger.ts";
 import { VersionedText } from "../../bench/soak/application/versioned-text.ts";

@@ -1,4 +1,5 @@
 /** `bench/soak.ts` runs for a few seconds on real nodes. Such a run is all warm-up, so its trends are not judged here. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, statfsSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** Restores and restarts of a data directory on the real file system, which must have birth times. */
+// Needs real time.
 import { expect, spyOn, test } from "bun:test";
 import * as fs from "node:fs";
 import { BunClock } from "../../src/bun/clock/clock.ts";

@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect } from "bun:test";
 import {
   DescriptorCounts,

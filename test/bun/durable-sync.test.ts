@@ -1,4 +1,5 @@
 /** The syncs of macOS, against a substitute for its C library that writes each command into the file. */
+// Needs real time.
 import { afterAll, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";

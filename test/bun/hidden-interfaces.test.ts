@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, spyOn, test } from "bun:test";
 import * as os from "node:os";
 import { bindPeerPorts } from "../../src/bun/transport/transport.ts";

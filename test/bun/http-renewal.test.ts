@@ -1,4 +1,5 @@
 /** A new certificate on the HTTP port cuts nothing. */
+// Needs real time.
 import { afterEach, expect, jest, test } from "bun:test";
 import { connect } from "node:tls";
 import {

@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { IdleSchedule } from "../../src/bun/memory/idle-schedule.ts";
 

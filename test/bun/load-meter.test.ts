@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { Histogram } from "../../src/base/telemetry/metrics.ts";

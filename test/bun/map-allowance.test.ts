@@ -1,4 +1,5 @@
 /** Page tables count as memory, and maps give way for them. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** Spans on their way to a collector that is busy, away, or says no: by the text of OTLP over HTTP. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { OtlpTracer } from "../../src/bun/tracer/otlp-tracer.ts";
 import { silentLogger } from "../../src/ports/logger.ts";

@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { OtlpTracer } from "../../src/bun/tracer/otlp-tracer.ts";
 import { silentLogger } from "../../src/ports/logger.ts";

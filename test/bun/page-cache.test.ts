@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";

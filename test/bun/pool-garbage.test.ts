@@ -1,4 +1,5 @@
 /** A sender's pool is busy for hours, and only a full collection frees what its jobs have read. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { BunDisk } from "../../src/bun/disk/disk.ts";
 import { BunWorkers } from "../../src/bun/workers/workers.ts";

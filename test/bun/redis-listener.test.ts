@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { connect } from "node:net";
 import { RedisListener } from "../../src/bun/socket/redis-listener.ts";

@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { machineSleepMeter, SleepMeter } from "../../src/bun/clock/sleep-meter.ts";
 

@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { BunTransport } from "../../src/bun/transport/transport.ts";
 import { silentLogger as logger } from "../../src/ports/logger.ts";

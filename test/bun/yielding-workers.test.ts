@@ -1,4 +1,5 @@
 /** The scheduling class of a real worker's thread, as the kernel reports it (docs/internals/decisions/load.md#yielding). */
+// Needs real time.
 import { expect } from "bun:test";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** A laptop has a large disk that is nearly full, a file manager that leaves files behind, and the syncs of macOS. */
+// Needs real time.
 import { expect, spyOn, test } from "bun:test";
 import * as fs from "node:fs";
 import * as os from "node:os";

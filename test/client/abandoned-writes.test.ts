@@ -1,4 +1,5 @@
 /** Over real sockets, a write that its caller has given up does not begin later and undo a delete. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { HutchClient } from "../../src/client/index.ts";
 import { HeavyCalls } from "../../src/http/gate/heavy-calls.ts";

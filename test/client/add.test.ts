@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { HutchClient } from "../../src/client/index.ts";
 import { cut } from "./fake-world.ts";

@@ -1,4 +1,5 @@
 /** The warning about addresses of different clusters, and the refusal of their unlinked buckets. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { HutchClient } from "../../src/client/index.ts";
 import { AddressCheck } from "../../src/client/transport/address-check.ts";

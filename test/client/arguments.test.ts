@@ -1,4 +1,5 @@
 /** Arguments that only JavaScript can pass. */
+// Needs real time.
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { Readable } from "node:stream";
 import { type Bucket, HutchClient, ValueError, text } from "../../src/client/index.ts";

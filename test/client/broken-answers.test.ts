@@ -1,4 +1,5 @@
 /** Answers that are not what a node sends: a proxy's page, a newer server, bytes that were changed. All that is thrown is the client's own error. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { HutchClient } from "../../src/client/hutch-client.ts";
 import { RequestError } from "../../src/client/index.ts";

@@ -1,4 +1,5 @@
 /** Handles on buckets of a whole node in this process. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { z } from "zod";
 import {

@@ -1,4 +1,5 @@
 /** The client as others get it: one file of plain JavaScript. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { createContext, runInContext } from "node:vm";
 import type { HutchClient } from "../../src/client/index.ts";

@@ -108,7 +108,7 @@ test("an explicit timeout and a signal end a waiting call, which is then never s
   const aborted = bucket.put("aborted", "v", { signal: controller.signal });
   const late = bucket.put("late", "v", { timeoutMs: 1500 });
   const last = bucket.put("last", "v");
-  await Bun.sleep(1);
+  await Bun.sleep(0);
   controller.abort(new Error("enough"));
   await expect(aborted).rejects.toThrow("enough");
   await expect(world.run(late)).rejects.toMatchObject({ code: "overloaded", retry: "safe" });

@@ -1,4 +1,5 @@
 /** Simultaneous calls on a whole node in this process: they travel together, and nothing else changes. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { HutchClient, type Send, bytes } from "../../src/client/index.ts";

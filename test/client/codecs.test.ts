@@ -1,4 +1,5 @@
 /** What is read can be written back: bytes come back equal, or the call fails. Nothing is replaced or dropped on the way. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { utf8 } from "../../src/base/bytes.ts";

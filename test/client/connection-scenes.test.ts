@@ -1,3 +1,4 @@
+// Needs real time.
 import { test } from "bun:test";
 import { CONNECTION_SCENES } from "./connection.scenes.ts";
 

@@ -1,4 +1,5 @@
 /** The client on real connections, against a server that responds with given bytes. */
+// Needs real time.
 import { afterEach, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { type Socket, createServer } from "node:net";

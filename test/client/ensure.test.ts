@@ -1,4 +1,5 @@
 /** `client.ensure` on three nodes with tokens, and `start({ buckets })`. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** The examples of applications, on a whole node in this process. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Hono } from "hono";
 import worker from "../../examples/edge-worker.ts";

@@ -1,4 +1,5 @@
 /** `getOrSet` with loaders that give nothing or are aborted, and with a node that hangs. The model test has its races. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { HutchClient, type Platform, text } from "../../src/client/index.ts";

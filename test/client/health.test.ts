@@ -1,4 +1,5 @@
 /** Probes, hedged reads and early retries, in virtual time. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { SLOW_MS_MIN } from "../../src/client/transport/attempts.ts";
 import { HutchClient, type HutchClientOptions } from "../../src/client/index.ts";

@@ -1,4 +1,5 @@
 /** Deletion by prefix from the command line and from the client, against a real node. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { start } from "../../src/cli/dev/start.ts";
 import { HutchClient } from "../../src/client/index.ts";

@@ -2,6 +2,7 @@
  * Runtimes and proxies may repeat PUT and DELETE when a kept connection breaks (RFC 9110, section 9.2.2), also where the client sends once.
  * The server here answers one request on a connection and hangs up on the next.
  */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { HutchClient } from "../../src/client/index.ts";
 

@@ -2,6 +2,7 @@
  * A value that the client writes again by itself keeps what belongs to it. Over real connections, because `fetch` undoes a content
  * encoding only there.
  */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type Bucket, HutchClient, type ValueEntry, bytes } from "../../src/client/index.ts";
 import { type LocalNode, makeSiblingBucket, startLocalNode } from "./local-node.ts";

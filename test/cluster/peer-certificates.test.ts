@@ -1,4 +1,5 @@
 /** A certificate has to name the node that shows it, on either side of a link. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** Section 4 of the contract: bucket properties, views of the cluster, administration, on one node. */
+// Needs real time.
 
 import { describe, expect, test } from "bun:test";
 import { contextOf, contractNode, expectProblem } from "./client.ts";

@@ -1,4 +1,5 @@
 /** What the contract promises across a kill: values, tokens, properties and idempotency keys. */
+// Needs real time.
 
 import { expect, test } from "bun:test";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** Section 2 of the contract: the request headers of one key, and their query twins. */
+// Needs real time.
 
 import { describe, expect, test } from "bun:test";
 import { contractNode, expectProblem } from "./client.ts";

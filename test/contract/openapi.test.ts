@@ -1,4 +1,5 @@
 /** The OpenAPI document against the responses of a real cluster, and a client that is generated from it. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

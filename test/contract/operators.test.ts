@@ -1,4 +1,5 @@
 /** What operators ask of a node: its live events, its pages, and its snapshots. */
+// Needs real time.
 
 import { describe, expect, test } from "bun:test";
 import { type Answer, contractNode, expectProblem } from "./client.ts";

@@ -1,4 +1,5 @@
 /** No client of hutch's own sends an option that a node names as ignored. `test/released` has the released ones. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { createStorage } from "unstorage";

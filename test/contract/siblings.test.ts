@@ -1,4 +1,5 @@
 /** Contexts, siblings and `lww` on one node: what a token covers, and the ways to read more than one value. */
+// Needs real time.
 
 import { beforeAll, describe, expect, test } from "bun:test";
 import { type Answer, contextOf, contractNode, etagOf, expectProblem } from "./client.ts";

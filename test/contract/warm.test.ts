@@ -1,4 +1,5 @@
 /** A key that is read again and again: every answer is as true as the first one, whatever changed in between. */
+// Needs real time.
 
 import { expect, test } from "bun:test";
 import { type Answer, contextOf, contractNode, expectProblem } from "./client.ts";

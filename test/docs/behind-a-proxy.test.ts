@@ -2,6 +2,7 @@
  * The configurations of ops/proxies as they stand there, in front of three nodes: only ports, certificates and the addresses of the nodes are
  * others. A proxy that is not installed is named on standard error (`apt-get install nginx haproxy caddy`).
  */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, rmSync, mkdtempSync, writeFileSync } from "node:fs";

@@ -1,4 +1,5 @@
 /** docs/start.md in an application of its own, and the sidecar of docs/clients.md and of ops/. `npm install` of a git URL is tried by e2e/install/install.test.ts. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

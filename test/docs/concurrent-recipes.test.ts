@@ -2,6 +2,7 @@
  * Each recipe that reads and then writes, as its page has it: two callers, of which neither writes before both have read,
  * on a new, a deleted, an expired and a live key.
  */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

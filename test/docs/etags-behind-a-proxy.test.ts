@@ -1,4 +1,5 @@
 /** The section "ETags" of docs/reference/proxies.md: the client's conditions through a real nginx that alters ETags. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** docs/from-redis.md: its settings and code in an application. docs/reference/import.md: its commands on what other stores export. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   chmodSync,

@@ -1,4 +1,5 @@
 /** Both scripts of examples/live-page in a real browser, on three nodes. */
+// Needs real time.
 import { expect } from "bun:test";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

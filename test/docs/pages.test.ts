@@ -1,4 +1,5 @@
 /** All pages: every block with commands or code is run by a test, what is not says why, and every link leads somewhere. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";

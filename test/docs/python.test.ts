@@ -1,4 +1,5 @@
 /** The Python of docs/clients.md and examples/python: on a node, and through a sidecar before a cluster of three. */
+// Needs real time.
 import { expect } from "bun:test";
 import { join } from "node:path";
 import { hutch, withCluster, withNode } from "../harness/node-process.ts";

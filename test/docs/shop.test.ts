@@ -1,4 +1,5 @@
 /** examples/shop as its reader runs it: its files in an empty folder, and the shop in a real browser. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

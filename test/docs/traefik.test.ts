@@ -1,4 +1,5 @@
 /** Keys with empty segments, and compression, through the real Traefik: with its defaults, and as in ops/proxies. */
+// Needs real time.
 import { expect } from "bun:test";
 import { join } from "node:path";
 import { HutchClient } from "../../src/client/hutch-client.ts";

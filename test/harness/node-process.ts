@@ -4,7 +4,6 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
-import { IN_MEMORY_SETTINGS } from "./in-memory-settings.ts";
 import { hutchProgram } from "./program.ts";
 import { freePort } from "./free-port.ts";
 import { timeoutsFor } from "./timeouts.ts";
@@ -18,7 +17,7 @@ function cleanEnvironment(
 ): Record<string, string | undefined> {
   // A node has to find its runtime settings by itself, as it does outside the tests.
   const isPassedOn = (name: string): boolean =>
-    !name.startsWith("HUTCH_") && !(name in RUNTIME_SETTINGS) && !(name in IN_MEMORY_SETTINGS);
+    !name.startsWith("HUTCH_") && !(name in RUNTIME_SETTINGS);
   const own = Object.entries(process.env).filter(([name]) => isPassedOn(name));
   return {
     ...Object.fromEntries(own),

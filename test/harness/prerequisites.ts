@@ -1,5 +1,5 @@
 /**
- * The programs and libraries that system tests and drills need: how each is found, and which packages have it.
+ * The programs and libraries that real tests and drills need: how each is found, and which packages have it.
  *
  * Invariant: `scripts/prerequisites.ts` installs a row until `pathOf` finds it, and tests ask the same function.
  * So no test lacks a program after a successful installation.

@@ -1,4 +1,5 @@
 /** Clients that send a whole body before they read hear why it was refused: over real connections, in the programs that people use. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";

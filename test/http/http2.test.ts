@@ -1,4 +1,5 @@
 /** The limits of the client port count the streams of one HTTP/2 connection, as they count connections of HTTP/1.1. */
+// Needs real time.
 import { afterEach, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { constants } from "node:http2";

@@ -1,4 +1,5 @@
 /** A connection that moves is not silent, in either direction: what is sent or taken at twice the least rate arrives, what stands still does not. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { BunClock } from "../../src/bun/clock/clock.ts";
 import { startHttpServer } from "../../src/bun/socket/http-server.ts";

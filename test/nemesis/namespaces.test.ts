@@ -1,13 +1,11 @@
 /** The network of a nemesis run breaks in the way that it is told to: a nemesis that does not bite proves nothing. */
-import { expect, setDefaultTimeout } from "bun:test";
+import { expect } from "bun:test";
 import { join } from "node:path";
 import { testUnless } from "../harness/skips.ts";
 import { abilitiesOfThisMachine } from "../harness/nemesis/abilities.ts";
 import { run } from "../harness/nemesis/command.ts";
 import { entering, hubOf, makeNamespaces } from "../harness/nemesis/namespaces.ts";
 import { leftoversOf, makeDirectory, removeRun, runNameOf } from "../harness/nemesis/scratch.ts";
-
-setDefaultTimeout(120_000);
 
 interface Seen {
   readonly whole: readonly [string, string, number];

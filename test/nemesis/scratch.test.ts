@@ -1,5 +1,5 @@
 /** A run that was killed in the middle leaves nothing for longer than until somebody looks. */
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { testUnless } from "../harness/skips.ts";
@@ -14,8 +14,6 @@ import {
   runNameOf,
   sweep,
 } from "../harness/nemesis/scratch.ts";
-
-setDefaultTimeout(120_000);
 
 /** Above every number that Linux gives to a process. */
 const DEAD_PID = 4_194_305;

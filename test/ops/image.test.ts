@@ -2,6 +2,7 @@
  * The image without an engine: the build's commands run on a copy of the filtered context, and the
  * result starts as the image would start it. `bun run drill:image` builds the real one.
  */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** What the pods of the manifests run, against real nodes. `bun run drill:kubernetes` has the real API server. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";

@@ -1,4 +1,5 @@
 /** The manifests, as `kubectl apply -k` would send them: their fields by the types of the API, and what they say of hutch by hutch itself. */
+// Needs real time.
 import { beforeAll, describe, expect, test } from "bun:test";
 import {
   mkdirSync,

@@ -1,4 +1,5 @@
 /** What a node exports, and what is written of it: the page, the dashboard, the rules. */
+// Needs real time.
 import { beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** The alerts of ops/prometheus/rules.yml against names and labels: what they ask for exists from a node's first minute, and with `promtool` on the path each fires when it should. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

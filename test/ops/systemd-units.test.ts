@@ -1,4 +1,5 @@
 /** The systemd units. `bun run drill:deploy` runs them under a real systemd. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** Sealed links over real TLS, direct and through a proxy that ends it. */
+// Needs real time.
 import { afterAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";

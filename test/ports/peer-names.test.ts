@@ -1,4 +1,5 @@
 /** Names instead of numbers, up to real sockets. */
+// Needs real time.
 import { afterAll, describe, expect, test } from "bun:test";
 import { PeerAddresses } from "../../src/bun/transport/peer-address.ts";
 import { isHostName, PeerNames, type Resolve } from "../../src/bun/transport/peer-names.ts";

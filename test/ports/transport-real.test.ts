@@ -1,4 +1,5 @@
 /** What only real sockets do: strangers, garbage, peers that are stopped or killed. */
+// Needs real time.
 import { afterAll, describe, expect, test } from "bun:test";
 import { SourceAddresses } from "../../src/bun/transport/source-addresses.ts";
 import * as http2 from "node:http2";

@@ -1,4 +1,5 @@
 /** Who may open a link where the nodes show certificates. */
+// Needs real time.
 import { afterAll, expect, test } from "bun:test";
 import * as http2 from "node:http2";
 import * as net from "node:net";

@@ -1,4 +1,5 @@
 /** The client of each release with a current node, and the current client with the node of the previous one. */
+// Needs real time.
 import { expect } from "bun:test";
 import { basename, join } from "node:path";
 import { HutchClient } from "../../src/client/index.ts";

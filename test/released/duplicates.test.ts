@@ -1,4 +1,5 @@
 /** Write ids beside the program of the previous release: in one cluster, and over a link. */
+// Needs real time.
 import { expect } from "bun:test";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** The first and the latest released format of backups serve a rollback, which needs their keys in order. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { hutch } from "../harness/node-process.ts";
 import { releaseOf } from "./releases.ts";

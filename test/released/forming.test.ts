@@ -1,4 +1,5 @@
 /** New nodes and those of a release form one cluster, and a new node notices that it belongs to a cluster of a release. */
+// Needs real time.
 import { expect } from "bun:test";
 import { join } from "node:path";
 import { Site, seedsOf } from "../e2e/set-up/site.ts";

@@ -1,4 +1,5 @@
 /** Every kind of bucket and value that a release has stored keeps its contents and its behaviour in this version. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";

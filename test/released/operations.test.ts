@@ -1,4 +1,5 @@
 /** The operations that a release has left unfinished, or has recorded, go on in this version (`operations.ts`). */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { chmodSync, cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";

@@ -1,4 +1,5 @@
 /** A killed node leaves prepared zeros at the end of its log; the previous release reads all of the log before them. */
+// Needs real time.
 import { expect } from "bun:test";
 import { join } from "node:path";
 import { BunDisk } from "../../src/bun/disk/disk.ts";

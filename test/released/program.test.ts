@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { withDirectory } from "../harness/node-process.ts";

@@ -1,4 +1,5 @@
 /** Inputs that `1f0a7ed` took and `27fe801` refused. The released program gives the expected results. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** The kind of a Redis database in a backup of 0.11.0, and in a current one. */
+// Needs real time.
 import { expect } from "bun:test";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";

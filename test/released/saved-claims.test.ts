@@ -1,4 +1,5 @@
 /** The previous release opens a directory with saved claims, and passes them on. */
+// Needs real time.
 import { expect } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";

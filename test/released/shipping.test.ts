@@ -1,4 +1,5 @@
 /** The last release fills a current node with shipped tables, and the reverse. */
+// Needs real time.
 import { expect } from "bun:test";
 import { join } from "node:path";
 import { HutchClient } from "../../src/client/index.ts";

@@ -1,4 +1,5 @@
 /** Backups, imports and deletions during an upgrade from the previous release, with both programs. */
+// Needs real time.
 import { expect } from "bun:test";
 import { LARGE, Site, type Store, expectExit, large } from "../backup/fixture.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";

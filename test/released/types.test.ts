@@ -2,6 +2,7 @@
  * Programs that import hutch pass their own type check. Several exports are TypeScript source, so they are checked with the settings of the importing
  * program. Only programs with the same imports share a run, because the types that one file loads can hide an error in another.
  */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";

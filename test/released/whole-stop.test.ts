@@ -1,4 +1,5 @@
 /** A cluster of a release without a common peer protocol is stopped as a whole, and started on this version. */
+// Needs real time.
 import { expect } from "bun:test";
 import { cpSync, mkdirSync, readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";

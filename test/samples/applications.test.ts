@@ -2,7 +2,8 @@
  * Applications that were written for other stores (`examples/`), on three nodes of which one is killed. Only their
  * variables are ours, and name all nodes as docs/from-redis.md says: by one name, or by several addresses.
  */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,7 +16,6 @@ import { ChatUser } from "./chat.ts";
 import { describeUnless } from "../harness/skips.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"];
 

@@ -1,4 +1,5 @@
 /** While a node is busy, a sidecar sends the calls of one token in batches. The node is the real application. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { type ItemHead, decodeGroup } from "../../src/base/encoding/batch-groups.ts";

@@ -1,4 +1,5 @@
 /** What a sidecar repeats, and what it tells its caller when it does not. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { BATCH_TYPE } from "../../src/base/encoding/batch-groups.ts";
 import { HutchClient } from "../../src/client/index.ts";

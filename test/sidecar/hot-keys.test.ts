@@ -1,4 +1,5 @@
 /** The reads that a sidecar serves from memory, and to whom. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { RECENT_BYTES_MAX } from "../../src/base/collections/recent-reads.ts";
 import { BATCH_TYPE } from "../../src/base/encoding/batch-groups.ts";

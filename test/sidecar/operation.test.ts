@@ -1,4 +1,5 @@
 /** `hutch sidecar` as a process: its start, its refusals, and its end. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { connect } from "node:net";

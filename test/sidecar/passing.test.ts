@@ -1,4 +1,5 @@
 /** What a sidecar passes on unchanged, what it streams, and what it refuses itself. */
+// Needs real time.
 import { describe, expect, spyOn, test } from "bun:test";
 import { startHttpServer } from "../../src/bun/socket/http-server.ts";
 import { sidecarPlatform } from "../../src/cli/sidecar/run-sidecar.ts";

@@ -1,4 +1,5 @@
 /** Which nodes a sidecar uses, and what it sends them of its own. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { READS_IN_ROW } from "../../src/sidecar/nodes.ts";
 import { freePort } from "../harness/free-port.ts";

@@ -1,4 +1,5 @@
 /** One caller of a sidecar does not hold up another. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { joinBytes, utf8, utf8Text } from "../../src/base/bytes.ts";
 import { sidecarPlatform } from "../../src/cli/sidecar/run-sidecar.ts";

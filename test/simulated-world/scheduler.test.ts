@@ -1,3 +1,4 @@
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { SimQuartz, WALL_START_MS } from "../../src/simulated-world/clock.ts";
 import { SimProcess, SimScheduler } from "../../src/simulated-world/scheduler.ts";

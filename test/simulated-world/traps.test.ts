@@ -1,4 +1,5 @@
 /** What a simulated node must not touch throws and says who touched it; outside the loop nothing is left of that. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import childProcess from "node:child_process";
 import nodeCrypto from "node:crypto";

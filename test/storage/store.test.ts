@@ -1,4 +1,5 @@
 /** The store against a plain map, on the real disk: any mixture of operations, flushes, compactions and restarts gives the same answers. */
+// Needs real time.
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

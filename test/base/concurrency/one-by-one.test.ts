@@ -5,7 +5,7 @@ test("OneByOne runs what it is given in order, one at a time, also after a failu
   const told: string[] = [];
   const work = (name: string, fails: boolean) => async () => {
     told.push(`${name} begins`);
-    await Bun.sleep(1);
+    await Bun.sleep(0);
     told.push(`${name} ends`);
     if (fails) throw new Error(name);
     return name;
@@ -25,7 +25,7 @@ test("OneByOne.ended settles with the last work so far, and does not reject", as
   let isOver = false;
   queue
     .run(async () => {
-      await Bun.sleep(1);
+      await Bun.sleep(0);
       isOver = true;
       throw new Error("failed");
     })

@@ -1,4 +1,5 @@
 /** `hutch layout|leave|remove|replace|repair|hints` as processes, against the REST face over a node that only writes down what it is asked. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import type { Finished } from "../../harness/node-process.ts";
 import { hutch, runInTerminal } from "../../harness/node-process.ts";

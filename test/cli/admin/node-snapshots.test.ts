@@ -1,4 +1,5 @@
 /** `hutch snapshot` where a node of the cluster says nothing, or stops doing so. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { hutch } from "../../harness/node-process.ts";
 

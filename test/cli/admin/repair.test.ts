@@ -1,4 +1,5 @@
 /** `hutch repair` on a node that has nobody to compare with. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { start } from "../../../src/cli/dev/start.ts";
 import { hutch, withDirectory } from "../../harness/node-process.ts";

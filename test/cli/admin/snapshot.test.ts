@@ -1,4 +1,5 @@
 /** `hutch snapshot restore` into a cluster that has other buckets. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { start } from "../../../src/cli/dev/start.ts";

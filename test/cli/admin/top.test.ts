@@ -1,4 +1,5 @@
 /** Where `hutch top` hears each node. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { clientOf } from "../../../src/cli/admin/top.ts";
 import { CLUSTER_HEADER } from "../../../src/base/cluster-tag.ts";

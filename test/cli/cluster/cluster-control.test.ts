@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { order, serveControl } from "../../../src/cli/cluster/cluster-control.ts";
 import { errorOf } from "../../harness/parts/one-node.ts";

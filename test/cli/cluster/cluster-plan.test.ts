@@ -1,3 +1,4 @@
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { planCluster } from "../../../src/cli/cluster/cluster-plan.ts";

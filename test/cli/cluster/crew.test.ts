@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, spyOn, test } from "bun:test";
 import { type ChildPlan, Crew } from "../../../src/cli/cluster/crew.ts";
 

@@ -1,4 +1,5 @@
 /** Orders that follow `hutch cluster --kill` at once. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { LocalCluster } from "../../../src/cli/cluster/local-cluster.ts";
 import { freePort } from "../../harness/free-port.ts";

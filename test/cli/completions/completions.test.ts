@@ -1,4 +1,5 @@
 /** Completion scripts: made from the commands, right for their shells, and completing. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { commandNodes, shortly } from "../../../src/cli/completions/command-tree.ts";
 import { completionScript } from "../../../src/cli/completions/completions.ts";

@@ -1,4 +1,5 @@
 /** Reaching one node by way of others. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { CLUSTER_HEADER } from "../../../src/base/cluster-tag.ts";
 import { connectTo } from "../../../src/cli/console/connect.ts";

@@ -1,10 +1,9 @@
 /** Each hint is followed as it is printed, and reaches the goal without harm to other data. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { expectExit, Site, type Store } from "../../backup/fixture.ts";
 import { hutch } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
-
-setDefaultTimeout(120_000);
 
 const site = new Site();
 let store: Store;

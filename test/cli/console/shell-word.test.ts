@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { commandToResolve } from "../../../src/cli/keys/keys.ts";

@@ -1,4 +1,5 @@
 /** `hutch/dev` within this process, and within programs that are loaded anew or killed. */
+// Needs real time.
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

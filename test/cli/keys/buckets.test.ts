@@ -1,4 +1,5 @@
 /** What `hutch buckets` asks for and shows. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { bucketsLines, cacheLines, changeFrom, sizeLines } from "../../../src/cli/keys/buckets.ts";
 import { withFreshSizes } from "../../../src/cli/keys/fresh-sizes.ts";

@@ -1,4 +1,5 @@
 /** `hutch lease`, with a node that is gone by the end, and on a terminal. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** `hutch list` on a node of its own. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { start } from "../../../src/cli/dev/start.ts";
 import { hutch, withDirectory } from "../../harness/node-process.ts";

@@ -1,4 +1,5 @@
 /** `hutch patch` on a node of its own. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { hutch, NodeProcess, withDirectory } from "../../harness/node-process.ts";
 

@@ -1,4 +1,5 @@
 /** A program of the user, as a file that writes down what it was told. */
+// Needs real time.
 import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** A StatefulSet on a server that speaks the three calls, and a cluster whose nodes come and go as its pods do. */
+// Needs real time.
 import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

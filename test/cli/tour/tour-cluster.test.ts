@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, spyOn, test } from "bun:test";
 import { TourCluster } from "../../../src/cli/tour/tour-cluster.ts";
 

@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { Coordinators } from "../../../src/backup/transfer/coordinators.ts";

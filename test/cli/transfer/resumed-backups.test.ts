@@ -1,5 +1,6 @@
 /** A continued backup keeps the files of a bucket only while they describe that bucket. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Checkpoint, PROGRESS } from "../../../src/backup/format/checkpoint.ts";
@@ -14,8 +15,6 @@ import {
   filesIn,
   large,
 } from "../../backup/fixture.ts";
-
-setDefaultTimeout(120_000);
 
 const site = new Site();
 let store: Store;

@@ -1,12 +1,11 @@
 /** An interrupted import, export or restore resumes only while its position describes the bucket. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { appendFileSync, existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { Witnesses } from "../../../src/backup/transfer/witnesses.ts";
 import { Client } from "../../../src/client/client.ts";
 import { RETRY_MS_MAX } from "../../../src/client/transport/transport.ts";
 import { expectExit, Site, type Store } from "../../backup/fixture.ts";
-
-setDefaultTimeout(120_000);
 
 /** 18 such values fill a page. */
 const VALUE = { value: "v".repeat(60_000) };

@@ -1,4 +1,5 @@
 /** The matrix has a row for each kind and a column for each interface that the source has, and the manual shows it. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** The life of a bucket of each kind: new properties under load, deletion and reuse, a full disk, and a restore. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { HutchClient, type Sibling, text } from "../../../src/client/index.ts";
 import type { RestoreMode } from "../../../src/administration/restore.ts";

@@ -1,5 +1,6 @@
 /** A browser asks the node each time: what has been there for years may have changed a moment ago. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,7 +10,6 @@ import { describeUnless } from "../../harness/skips.ts";
 import { NodeProcess } from "../../harness/node-process.ts";
 
 /** A whole program and a browser start here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 /** Written in the first second that a node can tell: by its age alone a browser would keep it for months. */
 const OLD = {

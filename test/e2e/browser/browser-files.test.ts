@@ -1,5 +1,6 @@
 /** `hutch/client` on a page: files that somebody picks go up with their progress, and come back as streams. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +11,6 @@ import { freePort } from "../../harness/free-port.ts";
 import { hutch, NodeProcess } from "../../harness/node-process.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const FILE_BYTES = 20_000_000;
 /** Browsers tell of progress every 50 ms or so; over loopback the whole file may be gone by then. */

@@ -2,7 +2,8 @@
  * `hutch/client` on a page and the dashboard show what the node answers now, never what a browser has kept: by their age alone it could keep the values here for
  * months (RFC 9111, section 4.2.2).
  */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,7 +15,6 @@ import { freePort } from "../../harness/free-port.ts";
 import { NodeProcess } from "../../harness/node-process.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 /** Of the first second that a node can tell. */
 const counter = 9;

@@ -1,5 +1,6 @@
 /** What the dashboard claims about a cluster of four nodes, in a real browser, while one is down and a fifth joins. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,7 +13,6 @@ import { until } from "../../harness/until.ts";
 import { noBrowser, startBrowser, type WatchedPage, watchedPage } from "../../ui/browser.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const BUCKETS = {
   all: { consistency: "ALL" },

@@ -2,15 +2,8 @@
  * The dashboard as a team meets it: in a real browser, with tokens, behind an nginx that ends TLS and weakens
  * ETags by compressing. Others change the keys meanwhile.
  */
-import {
-  afterAll,
-  afterEach,
-  beforeAll,
-  beforeEach,
-  expect,
-  setDefaultTimeout,
-  test,
-} from "bun:test";
+// Needs real time.
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -31,7 +24,6 @@ import {
 } from "../../ui/browser.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const TOKENS = {
   ops: ["--role", "admin"],

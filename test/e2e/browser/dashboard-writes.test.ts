@@ -1,13 +1,6 @@
 /** What the dashboard writes of what it has read, in a real browser on a node alone: nothing of a value is lost on the way. */
-import {
-  afterAll,
-  afterEach,
-  beforeAll,
-  describe,
-  expect,
-  setDefaultTimeout,
-  test,
-} from "bun:test";
+// Needs real time.
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,7 +11,6 @@ import { NodeProcess } from "../../harness/node-process.ts";
 import { until } from "../../harness/until.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 interface Stored {
   readonly value: string;

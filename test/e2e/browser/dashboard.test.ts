@@ -4,7 +4,8 @@
  *
  * With `HUTCH_SCREENSHOTS=DIR` it also takes the pictures of the README: `HUTCH_SCREENSHOTS=docs/images bun test test/e2e/browser/dashboard.test.ts`.
  */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -26,7 +27,6 @@ import { ClusterProcess, hutch, NodeProcess } from "../../harness/node-process.t
 import { EXCUSES } from "../../harness/excuses.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const SCREENSHOTS = process.env["HUTCH_SCREENSHOTS"] ?? "";
 /** The pictures show a finer ring than the tests need. */

@@ -3,7 +3,8 @@
  *
  * With `HUTCH_SCREENSHOTS=DIR` it leaves a picture of what a person sees after that.
  */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,7 +17,6 @@ import { freePort } from "../../harness/free-port.ts";
 import { required } from "../../harness/prerequisites.ts";
 
 /** Whole programs and a browser start here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const SCREENSHOTS = process.env["HUTCH_SCREENSHOTS"] ?? "";
 const FILM_SECONDS = 60;

@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { CITY_COUNT, cityRecords } from "../../../examples/cities.ts";

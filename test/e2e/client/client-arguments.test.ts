@@ -1,4 +1,5 @@
 /** The built client and its adapters store what a call was given, whatever the caller does with it afterwards. */
+// Needs real time.
 import { describe } from "bun:test";
 import { RUNTIMES, sharedNode, testScenes } from "./client-runner.ts";
 

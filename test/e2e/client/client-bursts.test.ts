@@ -1,4 +1,5 @@
 /** The built client on Node and Bun, against a real node on its port and on its socket. */
+// Needs real time.
 import { describe } from "bun:test";
 import { sharedNode, testScenes } from "./client-runner.ts";
 

@@ -1,4 +1,5 @@
 /** The order, the queues and the errors of the built client's calls. */
+// Needs real time.
 import { describe, test } from "bun:test";
 import { sharedNode, testScenes } from "./client-runner.ts";
 

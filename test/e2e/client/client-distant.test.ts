@@ -1,4 +1,5 @@
 /** The built client with a long round trip. Its timeout leaves little slack, so this file runs alone. */
+// Needs real time.
 import { afterAll } from "bun:test";
 import { testScenes } from "./client-runner.ts";
 

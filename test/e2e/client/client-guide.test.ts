@@ -1,5 +1,6 @@
 /** Every example of the pages of the client, run as it stands against a node. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,7 +8,6 @@ import { NodeProcess } from "../../harness/node-process.ts";
 import { pageText } from "../../harness/pages.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const root = join(import.meta.dir, "..", "..", "..");
 const page = pageText("docs/clients.md") + pageText("docs/reference/client.md");

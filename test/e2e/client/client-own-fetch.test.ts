@@ -1,4 +1,5 @@
 /** The option `fetch` treats each of many simultaneous calls as that of its own user, on a real cluster. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { readFileSync } from "node:fs";

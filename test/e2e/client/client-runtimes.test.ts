@@ -1,5 +1,6 @@
 /** One table of scenes on every runtime of the built client, and the pages of Next.js, whose builds are nightly. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,8 +15,6 @@ import { testAuthority } from "../../support/test-certificates.ts";
 import { sharedNode } from "./client-runner.ts";
 import { BUN, DENO, Host, NODE, type Runtime, WORKERD, nextJs } from "./runtimes/hosts.ts";
 import { describeUnless } from "../../harness/skips.ts";
-
-setDefaultTimeout(300_000);
 
 const OUTAGE_MS = 2000;
 const node = sharedNode();

@@ -1,10 +1,9 @@
 /** The built client beside an application, on Node and on Bun. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { describe, expect, test } from "bun:test";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { hutch, withCluster } from "../../harness/node-process.ts";
 import { RUNTIMES, runScene, sharedNode, testScenes } from "./client-runner.ts";
-
-setDefaultTimeout(120_000);
 
 const node = sharedNode();
 

@@ -1,4 +1,5 @@
 /** The built client while a node, its own event loop or a lease's holder stalls. The scenes mostly wait, so they overlap. */
+// Needs real time.
 import { afterAll, test } from "bun:test";
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";

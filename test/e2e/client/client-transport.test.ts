@@ -1,4 +1,5 @@
 /** The built client behaves as the runtime's `fetch` does: on a port, on a socket, with an authority, and behind proxies. */
+// Needs real time.
 import { afterAll, beforeAll, describe, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

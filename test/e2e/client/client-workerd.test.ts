@@ -1,4 +1,5 @@
 /** The built client and `hutch/workers` on workerd, which drops the timers and fetches of a request that has ended. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { copyFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

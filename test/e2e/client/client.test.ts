@@ -1,5 +1,6 @@
 /** `hutch/client` with a real cluster: in this process, and as built JavaScript in Node. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HutchClient } from "../../../src/client/index.ts";
@@ -7,7 +8,6 @@ import { type ClusterProcess, withCluster } from "../../harness/node-process.ts"
 import { required } from "../../harness/prerequisites.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const ENTRY = new URL("../../../src/client/index.ts", import.meta.url).pathname;
 const KEYS = 40;

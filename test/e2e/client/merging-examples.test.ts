@@ -2,7 +2,8 @@
  * The examples that merge, of docs/reference/crdts.md, docs/clients.md and examples/, each run by three writers at once that have one node each: nothing that was
  * acknowledged is lost. One node alone would show nothing, for there one writer comes after the other.
  */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,7 +15,6 @@ import { blocksOf, pageText, ROOT } from "../../harness/pages.ts";
 import { ClusterProcess, hutch } from "../../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const TURNS = 40;
 

@@ -1,4 +1,5 @@
 /** An application on Node and on Bun reaches a node of `hutch init`, started as docs/deploy.md says. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,5 @@
 /** Two applications on real nodes, each with the address of its own node. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { type Bucket, HutchClient } from "../../../src/client/index.ts";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";

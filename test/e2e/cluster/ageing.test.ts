@@ -1,4 +1,5 @@
 /** The short form of `bun run drill:ageing`, and controls which show that its checks can fail. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";

@@ -1,5 +1,6 @@
 /** A cluster that grows under load and shrinks after it, by itself, while clients read and write; and `hutch scale` beside it. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ScaleSummary } from "../../../src/administration/scaling.ts";
@@ -8,7 +9,6 @@ import { freePort } from "../../harness/free-port.ts";
 import { hutch, startCommand, withDirectory } from "../../harness/node-process.ts";
 
 /** Nodes join and leave, and a calm of half a minute passes, on a machine that may be busy. */
-setDefaultTimeout(240_000);
 
 const PER_NODE = 60;
 /** Of so many nodes, which stay: a node that leaves ends, and its clients have to go elsewhere. */

@@ -1,5 +1,6 @@
 /** The demonstration of the README with real nodes: an owner is killed and comes back; a network is cut in two and heals. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import {
   countsOf,
   explain,
@@ -18,7 +19,6 @@ import { PeerRelay } from "../../harness/drills/peer-relay.ts";
 import { type ClusterProcess, withCluster } from "../../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const NODES = [0, 1, 2];
 

@@ -1,5 +1,6 @@
 /** Any of five real nodes die, or stand still, under load: nobody is refused, nothing is lost, nothing old is read. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -22,7 +23,6 @@ import { ClusterProcess, withCluster } from "../../harness/node-process.ts";
 import { DEFAULT_TIMEOUTS } from "../../harness/timeouts.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const ALL = [0, 1, 2, 3, 4];
 const ARGS = ["--partitions", "16"];

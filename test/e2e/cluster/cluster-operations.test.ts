@@ -1,5 +1,6 @@
 /** Five real nodes through a day of operations, each test on the cluster that the one before it left: nodes end, die, and are strangers. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -22,7 +23,6 @@ import { ClusterProcess, hutch, startCommand } from "../../harness/node-process.
 import { freePort } from "../../harness/free-port.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const ALL = [0, 1, 2, 3, 4];
 const ARGS = ["--partitions", "16"];

@@ -1,5 +1,6 @@
 /** Copies of real nodes are started beside their running originals, one of which is a released version. */
-import { expect, setDefaultTimeout } from "bun:test";
+// Needs real time.
+import { expect } from "bun:test";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { checkOut, lackingHistory } from "../../released/program.ts";
@@ -8,8 +9,6 @@ import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { ClusterProcess, hutch, withDirectory } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { testUnless } from "../../harness/skips.ts";
-
-setDefaultTimeout(120_000);
 
 const NODES = ["n1", "n2", "n3"];
 

@@ -2,7 +2,8 @@
  * Real nodes under load through all that operators do to a cluster, each step once, each test on the cluster that the one before it left; `bun run elastic` does the same
  * with more of everything, and `docs/operations.test.ts` the commands of docs/operations.md word for word.
  */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,7 +16,6 @@ import { RecordLedger } from "../../harness/drills/record-ledger.ts";
 import { hutch } from "../../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 /** Deletions are collected while this runs; the sum of the first three is below the fourth. */
 const ARGS = [

@@ -1,4 +1,5 @@
 /** Three real nodes, one of which accepts no connections (healthy majority). */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { PeerRelay } from "../../harness/drills/peer-relay.ts";

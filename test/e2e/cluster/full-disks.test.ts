@@ -1,5 +1,6 @@
 /** Three real nodes on small file systems that no other program frees. */
-import { afterAll, expect, setDefaultTimeout } from "bun:test";
+// Needs real time.
+import { afterAll, expect } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,8 +16,6 @@ import {
 } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { EXCUSES } from "../../harness/excuses.ts";
-
-setDefaultTimeout(240_000);
 
 const RESERVE_BYTES = 8 * 2 ** 20;
 const RECOVERY_MS_MAX = 180_000;

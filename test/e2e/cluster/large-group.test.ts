@@ -1,4 +1,5 @@
 /** Grouped buckets on real nodes. The long run's group has 1 GB. */
+// Needs real time.
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { Prng } from "../../../src/base/prng.ts";

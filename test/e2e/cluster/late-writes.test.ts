@@ -1,4 +1,5 @@
 /** A real node is stopped with writes in its sockets, whose clients leave and write again at another node. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { constants } from "node:http2";

@@ -1,5 +1,6 @@
 /** Real nodes go through outages that last longer than `gc-delay`, and keep every acknowledged write. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import {
   indexOf,
   routeOf,
@@ -10,8 +11,6 @@ import {
 import { until } from "../../harness/until.ts";
 import { PeerRelay } from "../../harness/drills/peer-relay.ts";
 import { type ClusterProcess, withCluster } from "../../harness/node-process.ts";
-
-setDefaultTimeout(180_000);
 
 const GC_DELAY_MS = 5000;
 /** The age of the writes is the subject here, so this time has to pass. A slow machine only makes them older. */

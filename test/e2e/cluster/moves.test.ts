@@ -1,4 +1,5 @@
 /** Real nodes that restart on other peer ports. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { freePort } from "../../harness/free-port.ts";

@@ -1,5 +1,6 @@
 /** A slice of `bun run nemesis`, on loopback and, where the machine has them, in namespaces; and that nothing is left of it, whatever ends it. */
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,7 +9,6 @@ import { leftoversOf, runNameOf } from "../../harness/nemesis/scratch.ts";
 import { testUnless } from "../../harness/skips.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(300_000);
 
 const SCRIPT = join(import.meta.dir, "..", "..", "..", "scripts", "drills", "nemesis.ts");
 const LEAVE_MS_MAX = 30_000;

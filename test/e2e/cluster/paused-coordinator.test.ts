@@ -1,4 +1,5 @@
 /** A real coordinator is stopped between applying an increment and replicating it (docs/internals/decisions/writes.md#claims). */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { indexOf, nameOf, routeOf, untilAllUp } from "../../harness/cluster-eyes.ts";
 import { PeerRelay } from "../../harness/drills/peer-relay.ts";

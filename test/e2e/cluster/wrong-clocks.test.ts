@@ -1,4 +1,5 @@
 /** Three real nodes, one of which boots with a clock that libfaketime has moved by two hours. */
+// Needs real time.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "bun:test";

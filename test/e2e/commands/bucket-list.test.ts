@@ -1,5 +1,6 @@
 /** The list of buckets for a backup, and `hutch repair --all`, against real processes that are paused, dead or damaged. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { allBuckets } from "../../../src/backup/save/bucket-list.ts";
@@ -8,8 +9,6 @@ import { put, untilAllUp, untilSeen } from "../../harness/cluster-eyes.ts";
 import { until } from "../../harness/until.ts";
 import { NodeProcess, hutch, withCluster, withDirectory } from "../../harness/node-process.ts";
 import { DEFAULT_THRESHOLDS } from "../../harness/timeouts.ts";
-
-setDefaultTimeout(120_000);
 
 const args = ["--partitions", "16"];
 

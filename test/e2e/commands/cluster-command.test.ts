@@ -1,5 +1,6 @@
 /** `hutch cluster` as a person runs it: what it shows, what it does when a node dies, and how it ends. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { describe, expect, test } from "bun:test";
 import { chmodSync, copyFileSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { recall } from "../../../src/cli/cluster/cluster-memory.ts";
@@ -15,7 +16,6 @@ import {
 import { freePort } from "../../harness/free-port.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const freePorts = () => ({ port: freePort(), peerPort: freePort() });
 

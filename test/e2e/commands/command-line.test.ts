@@ -1,5 +1,6 @@
 /** Commands for people on one small cluster: bench, buckets, snapshot, top, maintain, scale; and the tour, which has a cluster of its own. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +12,6 @@ import { freePort } from "../../harness/free-port.ts";
 import { until } from "../../harness/until.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 let directory = "";
 let dataDir = "";

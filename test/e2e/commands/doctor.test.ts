@@ -1,4 +1,5 @@
 /** `hutch doctor` against a real node with tokens, a cluster key and planted data. */
+// Needs real time.
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "bun:test";

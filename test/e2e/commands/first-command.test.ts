@@ -1,4 +1,5 @@
 /** What somebody meets first: `hutch` alone, the lines it prints, and a cluster in which a node dies on request. */
+// Needs real time.
 
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -1,4 +1,5 @@
 /** An import on a busy machine. The runner starts this file when all others have ended (`scripts/test-run/batches.ts`). */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { expectExit, Site } from "../../backup/fixture.ts";

@@ -1,9 +1,8 @@
 /** Redis dumps with several databases, long keys and expired keys, and nodes that time out. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { expectExit, expectFailure, Site, type Store } from "../../backup/fixture.ts";
-
-setDefaultTimeout(120_000);
 
 const site = new Site();
 const LONG_KEY = "k".repeat(300);

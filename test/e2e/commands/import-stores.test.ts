@@ -1,5 +1,6 @@
 /** The files and folders of DynamoDB, Redis and cqlsh, through the command and over HTTP. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -14,8 +15,6 @@ import {
   sample,
   samplePath,
 } from "../../records/samples.ts";
-
-setDefaultTimeout(120_000);
 
 type Content = string | Uint8Array;
 type Files = Readonly<Record<string, Content | undefined>>;

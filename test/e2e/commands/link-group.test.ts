@@ -1,10 +1,9 @@
 /** `hutch link` and `hutch unlink` among three clusters of one node. The tests mostly wait, so they run at once. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { isWorking } from "../../../src/cli/links/link-pair.ts";
 import { Site, type Store, expectExit, expectFailure } from "../../backup/fixture.ts";
 import { eventually, until } from "../../harness/until.ts";
-
-setDefaultTimeout(120_000);
 
 const site = new Site();
 let eu: Store, us: Store, ap: Store;

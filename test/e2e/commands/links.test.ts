@@ -1,11 +1,10 @@
 /** Two clusters of one node each that let nobody in without a token, and a bucket that they share. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../harness/free-port.ts";
 import { hutch, NodeProcess, withDirectory } from "../../harness/node-process.ts";
-
-setDefaultTimeout(120_000);
 
 interface Side {
   readonly port: number;

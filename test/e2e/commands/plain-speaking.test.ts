@@ -1,11 +1,10 @@
 /** What a node or a command has assumed, kept or refused is said in words that the user can act on. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { hutch, withNode } from "../../harness/node-process.ts";
 import { until } from "../../harness/until.ts";
-
-setDefaultTimeout(120_000);
 
 test("a key without a bucket gets an example, and an import says that it has decoded Consul's values", async () => {
   await withNode(async ({ url }, dataDir) => {

@@ -1,4 +1,5 @@
 /** What was cut short goes on only into what it was meant for: a saved position names all that it depends on. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   chmodSync,

@@ -1,4 +1,5 @@
 /** The compiler is experimental, so the compiled simulator has to give the results of the source, event by event. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,6 @@
 /** `hutch sim` as a program: seeds, plans, files, refusals, a terminal, and a planted bug from its discovery to its replay. The documentation's examples are run. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildProgram } from "../../../src/cli/program.ts";
@@ -10,7 +11,6 @@ import type { Finished } from "../../harness/node-process.ts";
 import { hutch, runInTerminal, withDirectory } from "../../harness/node-process.ts";
 
 /** Runs take their time on a machine that may be busy. */
-setDefaultTimeout(180_000);
 
 const root = join(import.meta.dir, "..", "..", "..");
 const SMALL = ["--nodes", "3", "--clients", "2", "--length", "2s"];

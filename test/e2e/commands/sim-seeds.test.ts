@@ -1,4 +1,5 @@
 /** The few seeds of the simulator that the README's test command runs. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { hutch, withDirectory } from "../../harness/node-process.ts";
 import { freshSeed } from "../../support/fresh-seeds.ts";

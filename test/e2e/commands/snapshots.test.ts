@@ -1,4 +1,5 @@
 /** Snapshots of real nodes under load, and what comes of them: one node among others that live, and a whole cluster. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** A command that prints without end stops reading from its node while nobody reads its output. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { hutchProgram } from "../../harness/program.ts";
 import { until } from "../../harness/until.ts";

@@ -1,4 +1,5 @@
 /** What a person meets who types: the line with what to type instead, and the exit code. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { freePort } from "../../harness/free-port.ts";
 import { hutch, withNode } from "../../harness/node-process.ts";

@@ -1,4 +1,5 @@
 /** Node snapshots of real nodes are uploaded to a directory and to a real S3 server, and fetched again. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";

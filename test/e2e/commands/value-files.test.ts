@@ -1,4 +1,5 @@
 /** `hutch put` and `hutch get` with files of some MB, over connections that break. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";

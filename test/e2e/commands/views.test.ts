@@ -1,4 +1,5 @@
 /** `hutch status ring nodes explain` against real nodes: on a pipe, on a terminal, and when nobody answers. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import {

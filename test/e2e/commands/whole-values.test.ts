@@ -1,4 +1,5 @@
 /** The commands keep a CRDT a CRDT, and the recipe "Change all values" changes nothing but values. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,6 @@
 /** `./hutch` in a clone, on a machine that has Node and no Bun: from any folder, ready by itself, and nobody on the network is asked twice. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   chmodSync,
   existsSync,
@@ -15,7 +16,6 @@ import { NodeProcess } from "../../harness/node-process.ts";
 import { cloneAsItStands, OtherMachine } from "./other-machine.ts";
 
 /** Dependencies are installed here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const VERSION = `hutch ${manifest.version} (bun ${Bun.version}, ${process.platform} ${process.arch})\n`;
 /** Of a processor; a quiet machine takes no longer by the clock. */

@@ -1,5 +1,6 @@
 /** The program as one file: in an empty directory, with nothing on its path and nobody's home, it does what the checkout does. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +12,6 @@ import { freePort } from "../../harness/free-port.ts";
 import { executableOf } from "../../support/executables.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const root = mkdtempSync(join(tmpdir(), "hutch-executable-"));
 /** The build whose tests are running. */

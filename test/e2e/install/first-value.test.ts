@@ -1,4 +1,5 @@
 /** From a fresh clone to the first value, on a machine that has Node and nothing else. Downloads of earlier runs are used; `scripts/drills/first-value.ts --cold` is without. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { linesOf, measureFirstValue } from "../../../scripts/drills/first-value.ts";
 

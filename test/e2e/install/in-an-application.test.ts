@@ -1,4 +1,5 @@
 /** The installed command and `hutch/dev` in the folder of an application, which has a preload, an `.env` and a bundler. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

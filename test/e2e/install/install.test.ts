@@ -1,5 +1,6 @@
 /** hutch, installed from git as it stands here: by npm on a machine that has Node only, and by Bun. */
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, expect, test } from "bun:test";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { adaptersWorkIn, clientWorksIn, nodeWorksIn, typesAreWhole } from "./applications.ts";
@@ -9,7 +10,6 @@ import { pageText } from "../../harness/pages.ts";
 import { required } from "../../harness/prerequisites.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const repository = cloneAsItStands();
 const withNode = new OtherMachine("node", "npm", "npx", "git", "cut");

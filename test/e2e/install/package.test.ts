@@ -1,4 +1,5 @@
 /** The packed npm package: installed in an empty directory, started as people start it, by Node without Bun, with Bun beside it, and by Bun alone. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   cpSync,

@@ -1,4 +1,5 @@
 /** The installer of the prerequisites, with an empty cache and a `PATH` that has only a mock of micromamba. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

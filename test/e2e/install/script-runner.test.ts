@@ -1,4 +1,5 @@
 /** `scripts/run.sh` behind `bun run`, in a project with a set-up and a script of the test's own. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

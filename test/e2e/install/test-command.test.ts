@@ -1,4 +1,5 @@
 /** The test runner, on small projects that these tests write. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -15,8 +16,7 @@ test.skipIf(true)("is <skipped>", () => {});
 `;
 
 /**
- * Runs a project with `files`, each test file as a batch. A file with "waits" in its name is a waiting one,
- * and one with "alone" runs alone.
+ * Runs a project with `files`, each test file as a batch. A file whose name has a kind of batch gets that kind.
  * Returns the lines after the progress, and the exit code.
  */
 async function endOfRun(files: Files, options = "{}"): Promise<(string | number)[]> {
@@ -42,11 +42,10 @@ async function endOfRun(files: Files, options = "{}"): Promise<(string | number)
       .map((path) => ({
         files: [path],
         seconds: 1,
-        isWaiting: path.includes("waits"),
-        isAlone: path.includes("alone"),
+        kind: /virtual|waiting|alone/.exec(path)?.[0] ?? "computing",
       }));
     const program = `import { runTests } from ${JSON.stringify(join(ROOT, "scripts/test-run/test-run.ts"))};
-      const run = { directory: ".", skips: "any", batches: ${JSON.stringify(batches)}, ...${options} };
+      const run = { directory: ".", skips: "any", lanes: 2, batches: ${JSON.stringify(batches)}, ...${options} };
       process.exitCode = (await runTests(run)).exitCode;`;
     const { exitCode, stdout } = Bun.spawnSync([process.execPath, "-e", program], {
       cwd: directory,
@@ -139,8 +138,8 @@ describe("the test command", () => {
     ["has no test", "", "the file ran no test", []],
     ["ends its process", "process.exit(0);", "the process ended with 0 before its report", []],
   ])("names a file that %s", async (_, source, failure, errors) => {
-    const end = await endOfRun({ "test/waits.test.ts": source });
-    expect(end).toEqual([...errors, ...failing(`test/waits.test.ts: ${failure}`)]);
+    const end = await endOfRun({ "test/waiting.test.ts": source });
+    expect(end).toEqual([...errors, ...failing(`test/waiting.test.ts: ${failure}`)]);
   });
 
   test("runs a waiting batch beside the others, each with ports of its own", async () => {
@@ -151,9 +150,24 @@ test("meets the other files", async () => {
   while (readdirSync("lanes").length < 3) await Bun.sleep(10);
 });
 `;
-    const names = ["one", "two", "waits"];
+    const names = ["one", "two", "waiting"];
     const files = Object.fromEntries(names.map((name) => [`test/${name}.test.ts`, meeting]));
     expect(await endOfRun(files)).toEqual(["3 passed, 0 failed, 0 skipped", 0]);
+  });
+
+  test.each([
+    ["setTimeout", "setTimeout(() => {}, 1)"],
+    ["sleep", "Bun.sleep(1)"],
+    ["serve", "Bun.serve({ port: 0, fetch() {} })"],
+    ["listen", 'require("node:net").createServer().listen(0, "127.0.0.1")'],
+    ["spawn", 'Bun.spawn(["true"])'],
+  ])("fails a virtual test that calls %s, even if it catches the error", async (name, call) => {
+    const source = `test("waits", async () => { try { await ${call}; } catch {} });`;
+    expect(await endOfRun({ "test/virtual.test.ts": source })).toEqual([
+      "Errors:",
+      expect.stringContaining(`Cannot call ${name} on the virtual clock`),
+      ...failing("test/virtual.test.ts: waits"),
+    ]);
   });
 
   test("starts a batch that runs alone after all others have ended", async () => {

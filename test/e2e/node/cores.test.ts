@@ -1,11 +1,10 @@
 /** `hutch serve --cores`: a lone node gets a neighbour on its machine, one dies and is back, all stop with one signal. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import { type NodeLine, put } from "../../harness/cluster-eyes.ts";
 import { NodeProcess, startCommand, withDirectory } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { until } from "../../harness/until.ts";
-
-setDefaultTimeout(120_000);
 
 async function answer(url: string): Promise<string> {
   const response = await fetch(url, { headers: { Connection: "close" } });

@@ -1,5 +1,6 @@
 /** The real program on a real file system that misbehaves. */
-import { afterAll, afterEach, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, afterEach, expect, test } from "bun:test";
 import {
   cpSync,
   mkdirSync,
@@ -25,8 +26,6 @@ import {
 } from "../../harness/node-process.ts";
 import { DEFAULT_THRESHOLDS } from "../../harness/timeouts.ts";
 import { EXCUSES } from "../../harness/excuses.ts";
-
-setDefaultTimeout(120_000);
 
 const root = mkdtempSync(join(tmpdir(), "hutch-disk-"));
 const mounts: string[] = [];

@@ -1,4 +1,5 @@
 /** A slice of `bun run torture`: the real program, killed under load. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -2,6 +2,7 @@
  * A real node with a terabyte mapped keeps its anonymous memory bounded (docs/internals/decisions/load.md). Each test does a
  * fixed amount of work, whose garbage is well above the bound.
  */
+// Needs real time.
 import { expect } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";

@@ -1,10 +1,9 @@
 /** A node with little memory refuses large bodies before they fill it, through whichever door they come. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { type NodeProcess, hutch, withDirectory, withNode } from "../../harness/node-process.ts";
 import { until } from "../../harness/until.ts";
-
-setDefaultTimeout(120_000);
 
 const LIMIT_MIB = 256;
 const WRITERS = 32;

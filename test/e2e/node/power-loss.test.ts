@@ -2,6 +2,7 @@
  * A slice of `bun run power-loss`: the real program on real file systems whose power is cut under load, or that are copied at some instant.
  * Where that is impossible these tests are skipped, and the simulated disk covers the same faults (`torture`).
  */
+// Needs real time.
 import { afterAll, expect, test } from "bun:test";
 import { PowerLossDisk, sweepPowerLossDisks } from "../../harness/nemesis/power-loss-disk.ts";
 import { powerLossClusterRun } from "../../harness/drills/power-loss-cluster-run.ts";

@@ -1,4 +1,5 @@
 /** A deployment removes the folder from which a running node was started. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { cpSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** `hutch serve` gives Bun the settings that it reads only when a process starts. */
+// Needs real time.
 
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";

@@ -1,4 +1,5 @@
 /** `--socket`: the life of the file, and the commands that reach a node through it. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import {

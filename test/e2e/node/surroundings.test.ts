@@ -1,4 +1,5 @@
 /** What happens around a node's process is no reason to stop serving. */
+// Needs real time.
 
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";

@@ -2,6 +2,7 @@
  * The real program on files whose syncs, writes and reads fail, wait or fall short.
  * Where calls cannot be intercepted these tests are skipped, and the simulated disk covers the same faults.
  */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { SyncFaults } from "../../harness/nemesis/sync-faults.ts";
 import { syncFaultRun } from "../../harness/drills/sync-fault-run.ts";

@@ -1,4 +1,5 @@
 /** What belongs to one request must not outlive it: a node that keeps finished ones alive stands still while they are collected. */
+// Needs real time.
 
 import { expect, test } from "bun:test";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** Real clients notice a transaction that finds no quorum, and go on afterwards. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { createClient } from "redis";

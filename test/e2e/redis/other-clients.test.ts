@@ -1,4 +1,5 @@
 /** Clients of other stores as they are installed, on three nodes of which one is killed; only the address is ours. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** More idle Redis clients than the node has file descriptors, and a client that sends all before it reads. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { type Socket, connect } from "node:net";

@@ -1,4 +1,5 @@
 /** Real clients leave a node that is cut off: by `redis-failover`, and through the TCP proxy of the manual. */
+// Needs real time.
 import { RedisClient } from "bun";
 import { expect } from "bun:test";
 import { once } from "node:events";

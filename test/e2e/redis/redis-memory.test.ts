@@ -1,4 +1,5 @@
 /** The heavy inputs on a real node with a memory limit, with fewer keys than a bench uses. */
+// Needs real time.
 import { expect } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

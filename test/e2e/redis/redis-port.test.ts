@@ -1,4 +1,5 @@
 /** Clients that speak the protocol of Redis, as they are installed, on one node with tokens. */
+// Needs real time.
 import { RedisClient } from "bun";
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";

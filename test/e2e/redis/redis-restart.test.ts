@@ -1,4 +1,5 @@
 /** SIGTERM and a new start of the replica that runs the commands of two busy keys. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { withCluster } from "../../harness/node-process.ts";

@@ -1,4 +1,5 @@
 /** SIGTERM beside busy and idle connections. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -1,5 +1,6 @@
 /** A cache on real nodes: what it shows while a node dies and comes back, and what clients of Redis make of it. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +11,6 @@ import { ClusterProcess, NodeProcess } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const KEYS = Array.from({ length: 60 }, (_, index) => `k${index}`);
 const directory = mkdtempSync(join(tmpdir(), "hutch-caches-"));

@@ -1,5 +1,6 @@
 /** One key that everybody reads through all nodes at once, which share their reads of it, while it is written and nodes are killed and cut off: nobody is shown less than was acknowledged when he asked. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import { RealWorld } from "../../harness/nemesis/real-world.ts";
 import { nameOf, untilAllUp } from "../../harness/cluster-eyes.ts";
 import { until } from "../../harness/until.ts";
@@ -7,7 +8,6 @@ import { PeerRelay } from "../../harness/drills/peer-relay.ts";
 import { type ClusterProcess, withCluster } from "../../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const NODES = 3;
 const READERS = 48;

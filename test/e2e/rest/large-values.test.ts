@@ -1,5 +1,6 @@
 /** Values of many MB on a cluster whose nodes are killed, and from clients that vanish. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,7 +9,6 @@ import { describeUnless, lacking } from "../../harness/skips.ts";
 import { ClusterProcess, hutch } from "../../harness/node-process.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const PIECE_BYTES = 1024 * 1024;
 /** More than lies in the buffers between two programs. */

@@ -1,4 +1,5 @@
 /** Asynchronous responses of medium size travel as streams (`late-body.ts`), which no client may notice. */
+// Needs real time.
 import { afterAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:net";

@@ -1,10 +1,9 @@
 /** Every interface takes any expiry before the year 10000, and an import counts the keys whose expiry has passed. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { HutchClient } from "../../../src/client/index.ts";
 import { hutch, withNode } from "../../harness/node-process.ts";
-
-setDefaultTimeout(120_000);
 
 const BUCKETS = { plain: {}, strong: { strong: true }, cache: { cache: { bytesMax: "1MiB" } } };
 const YEAR_S = 365.25 * 86_400;

@@ -1,9 +1,8 @@
 /** Limits are for what is new: whatever was stored before one was lowered is read, changed, exported and deleted as ever. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { NodeProcess, withDirectory } from "../../harness/node-process.ts";
-
-setDefaultTimeout(120_000);
 
 const json = async (answer: Promise<Response>) => (await answer).json() as Promise<any>;
 

@@ -1,5 +1,6 @@
 /** Carts that many fill at once through all nodes, of which some are killed and cut off (`merging-clients.ts`): nothing is lost, nothing comes back, nothing counts twice. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { RealWorld } from "../../harness/nemesis/real-world.ts";
 import { nameOf, untilAllUp, untilNoHints } from "../../harness/cluster-eyes.ts";
@@ -9,7 +10,6 @@ import { PeerRelay } from "../../harness/drills/peer-relay.ts";
 import { type ClusterProcess, withCluster } from "../../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const NODES = 4;
 const CLIENTS = 6;

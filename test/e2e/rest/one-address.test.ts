@@ -1,4 +1,5 @@
 /** People who have one address for all nodes, such as that of a load balancer, and reach none by itself: what is about one node. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** A strong bucket on real nodes: names that many want while nodes die, and the holder of a lease that sleeps through its end. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** A request is followed through the cluster: its spans at a collector, its slowness in the log of the node that took it. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import {
   type ClusterProcess,

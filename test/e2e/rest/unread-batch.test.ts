@@ -1,11 +1,10 @@
 /** A client that sends a batch on a real socket, and closes it without reading the response. */
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+// Needs real time.
+import { afterAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { Site } from "../../backup/fixture.ts";
 import { until } from "../../harness/until.ts";
-
-setDefaultTimeout(120_000);
 
 const site = new Site();
 const store = await site.node(["--request-timeout", "30s"]);

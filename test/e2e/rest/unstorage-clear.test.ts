@@ -1,4 +1,5 @@
 /** `clear()` of unstorage's `http` driver, on more keys than a listing may have. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { withNode } from "../../harness/node-process.ts";
 

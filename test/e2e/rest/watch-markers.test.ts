@@ -1,4 +1,5 @@
 /** A reader can save its newest position at any time, and resumes from it without a gap. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { HutchClient } from "../../../src/client/index.ts";
 import { Site } from "../../backup/fixture.ts";

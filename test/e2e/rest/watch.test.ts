@@ -1,4 +1,5 @@
 /** A watcher of a bucket is told of every change, whichever node dies meanwhile. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { HutchClient } from "../../../src/client/index.ts";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";

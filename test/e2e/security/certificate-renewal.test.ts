@@ -1,4 +1,5 @@
 /** SIGHUP gives a node a certificate of a new authority, while every kind of long request runs. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

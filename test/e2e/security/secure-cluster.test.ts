@@ -1,4 +1,5 @@
 /** `hutch cluster --secure` as somebody meets it: what is printed works, a client with nothing to show gets nothing, and keys change under load. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** The commands of docs/reference/security.md work as they stand there, one after the other, in an empty folder. */
+// Needs real time.
 import { expect } from "bun:test";
 import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** A node that is closed: tokens, roles, TLS, the audit log, and that all of it is read again without a restart. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { chmodSync, copyFileSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

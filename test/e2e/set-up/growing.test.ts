@@ -1,4 +1,5 @@
 /** The rows of the table of mistakes (`mistake.ts`) in which a loopback address stands for each machine. */
+// Needs real time.
 import { expect } from "bun:test";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** The table of set-up mistakes (`mistake.ts`). */
+// Needs real time.
 import { describe } from "bun:test";
 import { withDirectory } from "../../harness/node-process.ts";
 import { testUnless } from "../../harness/skips.ts";

@@ -1,4 +1,5 @@
 /** The rows of the table of mistakes (`mistake.ts`) that need a second user. */
+// Needs real time.
 import { expect } from "bun:test";
 import { chmodSync, chownSync, mkdirSync } from "node:fs";
 import { join } from "node:path";

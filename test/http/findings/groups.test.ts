@@ -1,4 +1,5 @@
 /** What `hutch doctor` says about large groups and read-only buckets. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { withoutKeys } from "../../../src/cli/admin/doctor-report.ts";

@@ -46,10 +46,8 @@ const SCENARIOS = [
 ];
 
 for (const [title, scenario, normal] of SCENARIOS)
-  test.each(sliced(Object.keys(VARIANTS), [normal]))(
-    `${title}, %s`,
-    (name) => expect(() => scenario(VARIANTS[name])).not.toThrow(),
-    600_000,
+  test.each(sliced(Object.keys(VARIANTS), [normal]))(`${title}, %s`, (name) =>
+    expect(() => scenario(VARIANTS[name])).not.toThrow(),
   );
 
 test.each(sliced([1, 2, 3, 4, 5, 6], [2]))(

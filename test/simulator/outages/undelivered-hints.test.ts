@@ -1,4 +1,5 @@
 /** A listing can miss a write whose quorum included fallback nodes. Commands that list must not hide that. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { ROOMY_BYTES } from "../../../src/simulator/disks.ts";

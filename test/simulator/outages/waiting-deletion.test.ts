@@ -1,4 +1,5 @@
 /** A deletion by prefix beside a member that is down: it waits, passes again, and spares what came after it. */
+// Needs real time.
 import { expect, spyOn, test } from "bun:test";
 import {
   DELETIONS_KEPT_MAX,

@@ -44,7 +44,7 @@ function check(verdicts: readonly Verdict[]): void {
 describe("every invariant holds:", () => {
   test("fresh seeds, of rings that stay and of rings that change", () => {
     check(freshSeeds(SEEDS).map((seed) => held(seed)));
-  }, 600_000);
+  });
 
   test("counts: each has what was acknowledged, and nothing that nobody has asked for", () => {
     const options: DrawOptions = { features: ["keys", "crdts"], changes: [], counters: 3 };

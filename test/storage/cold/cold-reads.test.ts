@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, spyOn, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { CorruptionError } from "../../../src/base/errors.ts";

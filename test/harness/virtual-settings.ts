@@ -1,4 +1,7 @@
-/** Settings of Bun for the tests of `scripts/test-run/in-memory.ts`. */
+/**
+ * Settings of Bun for the tests on the virtual clock. They run thousands of functions a few times each, so by default
+ * the JIT compiler takes up to a third of their CPU time.
+ */
 
 const SETTINGS = {
   // The second compiler begins later, and inlines only tiny functions. The last one still inlines the hottest code.
@@ -14,9 +17,6 @@ const SETTINGS = {
   MIMALLOC_ALLOW_THP: "1",
 };
 
-/**
- * For the processes of these tests, but not for the real nodes that they start. Bun exits on a `BUN_JSC_` name that it
- * does not know, so other versions get none.
- */
-export const IN_MEMORY_SETTINGS: Readonly<Record<string, string>> =
+/** Bun exits on a `BUN_JSC_` name that it does not know, so other versions get none. */
+export const VIRTUAL_SETTINGS: Readonly<Record<string, string>> =
   Bun.version === "1.5.0" ? SETTINGS : {};
