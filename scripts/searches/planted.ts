@@ -1,21 +1,26 @@
 /**
- * `bun run planted`: shows that the simulations can fail. Each bug of `test/planted/bugs.ts` is planted in a process that runs
- * seeds until one is broken. Then the seeds that found the bugs run without a bug, and have to pass. Without
- * `--seed`, a bug of `hutch sim` is first tried on its saved plan, because a rare one can take a hundred seeds.
+ * `bun run planted`: shows that the tests can fail. Each bug of `test/planted/bugs.ts` is planted in the tests that CI
+ * runs for it (`test/planted/ci-tests.ts`). If they pass, other seeds are searched, which shows what those tests lack.
+ * Then each test that has found a bug runs without one, and has to pass.
  *
- *   --only NAME,NAME   these bugs               --seed 1       where the seeds begin, if not at the bug's own
- *   --minutes 10       of CPU time for each bug --jobs 2       processes
- *   --features         only the bugs of `test/planted/feature-bugs.ts`, each within 40 seeds of its workload
- *   --seeds 1          how many seeds at most; with `--only` and `--seed` this repeats one run, and tells all of it
+ *   --only NAME,NAME         these bugs
+ *   --changed-since COMMIT   the bugs in the source files that have changed since, also without a commit
+ *   --minutes 2              of CPU time for the other seeds of each bug
+ *   --jobs 2                 processes
+ *   --seed 1                 searches only seeds, from this one on
+ *   --seeds 1                how many at most; with `--only` and `--seed` this repeats one run, and tells all of it
+ *   --features               searches only 40 seeds of each workload, for the bugs of `test/planted/feature-bugs.ts`
  *
- * Prints a table of the bugs. The exit code is 1 where a bug was not found or a run without one is broken.
+ * Prints a table of the bugs. The exit code is 1 if a bug was missed, or if a test fails without one.
  */
 import { parseArgs } from "node:util";
-import { BUGS, type PlantedBug, type RunName, runOf } from "../../test/planted/bugs.ts";
+import { messageOf } from "../../src/base/errors.ts";
+import { BUGS, type PlantedBug, runOf } from "../../test/planted/bugs.ts";
+import { CiTests } from "../../test/planted/ci-tests.ts";
 import { FEATURE_BUGS, FEATURE_SEEDS_MAX } from "../../test/planted/feature-bugs.ts";
-import { type Catch, hunt } from "../../test/planted/hunt.ts";
+import { hunt } from "../../test/planted/hunt.ts";
 import { bugOf } from "../../test/planted/planted-source.ts";
-import { brokenBySavedPlan, hasSavedPlan } from "../../test/planted/saved-plans.ts";
+import { runTests, unitTestOf } from "../../test/planted/unit-tests.ts";
 import { inParallel } from "../in-parallel.ts";
 
 const MINUTE_MS = 60_000;
@@ -24,96 +29,97 @@ const WORDS = 40;
 const { values } = parseArgs({
   options: {
     only: { type: "string" },
+    "changed-since": { type: "string" },
     features: { type: "boolean", default: false },
     seed: { type: "string" },
     seeds: { type: "string", default: "1000000" },
-    minutes: { type: "string", default: "10" },
+    minutes: { type: "string", default: "2" },
     jobs: { type: "string", default: "2" },
   },
 });
 
-const known = values.features ? FEATURE_BUGS : [...BUGS, ...FEATURE_BUGS];
-const bugs = values.only?.split(",").map((name) => bugOf(name, known)) ?? known;
-const seeds = Number(values.seeds);
+interface Search {
+  readonly isFound: boolean;
+  readonly told: string;
+  readonly cpuSeconds: number;
+}
+
 const jobs = Number(values.jobs);
-const common = {
-  seeds,
-  // Most bugs are found by their first seed, so processes go to different bugs before they share one.
-  jobs: Math.ceil(jobs / bugs.length),
-  limitMs: Number(values.minutes) * MINUTE_MS,
-  words: seeds === 1 ? WORDS : 0,
-};
+const triesCi = values.seed === undefined && !values.features;
+const tests = await CiTests.load();
+/** The titles that have failed with a bug, by the paths of their files as JSON. */
+const finders = new Map<string, Set<string>>();
+const brokenWithoutBug: string[] = [];
 
-const HEAD = [
-  "| bug | what it is | found by seed | broken | seeds | seconds | of CPU |",
-  "|---|---|---|---|---|---|---|",
-];
-
-function rowOf({ name, what }: PlantedBug, { found, runs, seconds, cpuSeconds }: Catch): string {
-  const seed = found === undefined ? "not found" : `${found.seed}`;
-  const broken = found?.invariant ?? "";
-  const figures = [runs, seconds.toFixed(0), cpuSeconds.toFixed(0)];
-  return `| \`${name}\` | ${[what, seed, broken, ...figures].join(" | ")} |`;
+async function selectedBugs(): Promise<readonly PlantedBug[]> {
+  const known = values.features ? FEATURE_BUGS : BUGS;
+  const named = values.only?.split(",").map((name) => bugOf(name, known)) ?? known;
+  const since = values["changed-since"];
+  if (since === undefined) return named;
+  const changed = await Bun.$`git diff --name-only --relative=src ${since} -- src`.text();
+  const files = new Set(changed.split("\n"));
+  return named.filter(({ edits }) => edits.some(({ file }) => files.has(file)));
 }
 
-interface Found {
-  readonly run: RunName | undefined;
-  readonly seed: number;
+async function searchInCi(bug: PlantedBug): Promise<Search> {
+  let cpuSeconds = 0;
+  for (const selection of tests.of(bug)) {
+    const { failed, ...result } = await runTests(selection, bug.name);
+    cpuSeconds += result.cpuSeconds;
+    if (failed === "") continue;
+    // A filter matches the titles of a group and its test with a space between them.
+    finders
+      .getOrInsert(JSON.stringify(selection.paths), new Set())
+      .add(failed.split(" > ").at(-1)!);
+    return { isFound: true, told: failed, cpuSeconds };
+  }
+  return { isFound: false, told: "CI misses it", cpuSeconds };
 }
 
-/** Without a bug all of it holds. */
-async function control(found: readonly Found[]): Promise<string[]> {
-  const broken: string[] = [];
-  const different = new Map(found.map((own) => [`${own.run ?? ""} ${own.seed}`.trim(), own]));
-  await inParallel([...different], jobs, async ([name, { run, seed }]) => {
-    const caught = await hunt({ ...common, bug: "", run, firstSeed: seed, seeds: 1, words: 0 });
-    if (caught.found !== undefined) broken.push(name);
-  });
-  return broken;
-}
-
-/** Prints the bug's row if its plan finds it, and then runs that plan without the bug. */
-async function isFoundByPlan({ name, what, foundBy }: PlantedBug): Promise<boolean> {
-  if (values.seed !== undefined || foundBy !== undefined || !hasSavedPlan(name)) return false;
-  const [invariant] = await brokenBySavedPlan(name);
-  if (invariant === undefined) return false;
-  if ((await brokenBySavedPlan(name, false)).length > 0) brokenPlans.push(`the plan of ${name}`);
-  console.log(`| \`${name}\` | ${what} | its plan | ${invariant} | | | |`);
-  return true;
-}
-
-console.log(HEAD.join("\n"));
-const brokenPlans: string[] = [];
-const caught: { bug: PlantedBug; result: Catch }[] = [];
-await inParallel(bugs, jobs, async (bug) => {
-  if (await isFoundByPlan(bug)) return;
-  const firstSeed = Number(values.seed ?? bug.firstSeed ?? 1);
-  const seedsMax = FEATURE_BUGS.includes(bug) ? Math.min(seeds, FEATURE_SEEDS_MAX) : seeds;
-  const result = await hunt({
-    ...common,
-    seeds: seedsMax,
-    bug: bug.name,
+async function searchInSeeds(bug: PlantedBug, bugCount: number): Promise<Search> {
+  const seeds = Math.min(Number(values.seeds), values.features ? FEATURE_SEEDS_MAX : Infinity);
+  const search = {
     run: runOf(bug),
-    firstSeed,
-  });
-  caught.push({ bug, result });
-  console.log(rowOf(bug, result));
+    // Processes go to different bugs before they share one.
+    jobs: Math.ceil(jobs / bugCount),
+    limitMs: values.features ? Infinity : Number(values.minutes) * MINUTE_MS,
+    words: seeds === 1 ? WORDS : 0,
+  };
+  const firstSeed = Number(values.seed ?? 1);
+  const { found, runs, cpuSeconds } = await hunt({ ...search, bug: bug.name, firstSeed, seeds });
+  if (found === undefined) return { isFound: false, told: `${runs} seeds miss it`, cpuSeconds };
+  const control = await hunt({ ...search, bug: "", firstSeed: found.seed, seeds: 1, words: 0 });
+  if (control.found !== undefined) brokenWithoutBug.push(`seed ${found.seed} of ${bug.name}`);
+  return { isFound: true, told: `--seed ${found.seed} breaks "${found.invariant}"`, cpuSeconds };
+}
+
+async function searchFor(bug: PlantedBug, bugCount: number): Promise<Search> {
+  if (!triesCi) return searchInSeeds(bug, bugCount);
+  const inCi = await searchInCi(bug);
+  if (inCi.isFound || unitTestOf(runOf(bug) ?? "") !== undefined) return inCi;
+  const { told, cpuSeconds } = await searchInSeeds(bug, bugCount);
+  return { ...inCi, told: `${inCi.told}; ${told}`, cpuSeconds: inCi.cpuSeconds + cpuSeconds };
+}
+
+const bugs = await selectedBugs();
+const missed: string[] = [];
+console.log("| bug | found | by | CPU seconds |\n|---|---|---|--:|");
+await inParallel(bugs, jobs, async (bug) => {
+  const { isFound, told, cpuSeconds } = await searchFor(bug, bugs.length).catch(
+    (thrown): Search => ({ isFound: false, told: messageOf(thrown), cpuSeconds: 0 }),
+  );
+  if (!isFound) missed.push(bug.name);
+  console.log(
+    `| \`${bug.name}\` | ${isFound ? "yes" : "NO"} | ${told} | ${cpuSeconds.toFixed(0)} |`,
+  );
 });
 
-console.log("\nThe one command that repeats each:\n");
-for (const { bug, result } of caught)
-  if (result.found !== undefined)
-    console.log(
-      `  bun run planted ${FEATURE_BUGS.includes(bug) ? "--features " : ""}--only ${bug.name} --seed ${result.found.seed} --seeds 1`,
-    );
+await inParallel([...finders], jobs, async ([files, titles]) => {
+  const { failed } = await runTests({ paths: JSON.parse(files), titles: [...titles] }, "");
+  if (failed !== "") brokenWithoutBug.push(failed);
+});
 
-const missed = caught.filter(({ result }) => result.found === undefined);
-const found = caught.flatMap(({ bug, result }) =>
-  result.found ? [{ run: runOf(bug), seed: result.found.seed }] : [],
-);
-const broken = [...brokenPlans, ...(await control(found))];
-console.log(
-  `\n${bugs.length - missed.length} of ${bugs.length} found. Of their seeds ${broken.length} are broken without a bug.`,
-);
-if (broken.length > 0) process.stderr.write(`broken without a bug: ${broken.join(", ")}\n`);
-process.exitCode = missed.length + broken.length > 0 ? 1 : 0;
+console.log(`\n${bugs.length - missed.length} of ${bugs.length} found.`);
+if (missed.length > 0) console.log(`Missed: ${missed.join(",")}`);
+for (const name of brokenWithoutBug) console.log(`Broken without a bug: ${name}`);
+process.exitCode = missed.length + brokenWithoutBug.length > 0 ? 1 : 0;

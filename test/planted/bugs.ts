@@ -103,8 +103,6 @@ export interface PlantedBug {
   readonly foundBy?: RunName;
   /** The one scenario of that scene which finds it, or a part of the test's title. If omitted, all are tried in turn. */
   readonly scenario?: string;
-  /** Where the search begins, for a bug that few seeds find. The default is 1. */
-  readonly firstSeed?: number;
 }
 
 export function runOf({ foundBy, scenario }: PlantedBug): RunName | undefined {

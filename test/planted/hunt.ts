@@ -1,12 +1,12 @@
 /**
  * Looks for the first seed of the simulator that a planted bug breaks: processes side by side, each with every n-th seed, until one of them has it.
  *
- * The runs are those of `hutch sim`, unless the bug names a scene or a workload. A unit test has no seeds, and runs once.
+ * The runs are those of `hutch sim`, unless the bug names a scene or a workload.
  */
 import { messageOf } from "../../src/base/errors.ts";
 import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
+import { withCpuLimit } from "./cpu-limit.ts";
 import { BUGS, runOf, type RunName } from "./bugs.ts";
-import { runUnitTest, type UnitTest, unitTestOf } from "./unit-tests.ts";
 
 /** One run, as `hunt-child.ts` tells it. */
 export interface HuntedRun {
@@ -42,8 +42,8 @@ export interface Catch {
   readonly cpuSeconds: number;
 }
 
-/** A search counts as stuck if no seed ends for this long. */
-const SEED_MS_MAX = 30 * 60_000;
+/** The CPU time that the last seed of a process may take. */
+const SEED_MS_MAX = 10 * 60_000;
 const FOLDER = import.meta.dir;
 /** What a broken child says last. */
 const ERROR_CHARACTERS_MAX = 2000;
@@ -59,7 +59,8 @@ function start(hunted: Hunt, seed: number, step: number, seeds: number) {
   const preload = bug === "" ? [] : ["--preload", `${FOLDER}/plant.ts`];
   const options = { seed, step, seeds, words, run, "for-ms": hunted.limitMs };
   const flags = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
-  return Bun.spawn([process.execPath, ...preload, `${FOLDER}/hunt-child.ts`, ...flags], {
+  const command = [process.execPath, ...preload, `${FOLDER}/hunt-child.ts`, ...flags];
+  return Bun.spawn(withCpuLimit((hunted.limitMs + SEED_MS_MAX) / 1000, command), {
     env: { ...RUNTIME_SETTINGS, ...process.env, BUN_BE_BUN: "1", HUTCH_PLANTED_BUG: bug },
     stdio: ["ignore", "pipe", words > 0 ? "inherit" : "pipe"],
   });
@@ -69,20 +70,6 @@ type Child = ReturnType<typeof start>;
 
 /** Throws where a process ends in any other way than by its last seed: a bug that cannot be planted is none that is not found. */
 export async function hunt(hunted: Hunt): Promise<Catch> {
-  const test = unitTestOf(runNameOf(hunted));
-  return test === undefined ? huntInSeeds(hunted) : huntInTest(hunted, test);
-}
-
-async function huntInTest({ bug, firstSeed, words = 0 }: Hunt, test: UnitTest): Promise<Catch> {
-  const startMs = performance.now();
-  const { failed, output, cpuSeconds } = await runUnitTest(test, bug);
-  if (failed !== "" && words > 0) process.stderr.write(output);
-  const run = { seed: firstSeed, broken: failed, invariant: "its unit test", cpuSeconds };
-  const seconds = (performance.now() - startMs) / 1000;
-  return { found: failed === "" ? undefined : run, runs: 1, seconds, cpuSeconds };
-}
-
-async function huntInSeeds(hunted: Hunt): Promise<Catch> {
   const { firstSeed, seeds } = hunted;
   const jobs = Math.max(1, Math.min(hunted.jobs, seeds));
   const startMs = performance.now();
@@ -94,21 +81,12 @@ async function huntInSeeds(hunted: Hunt): Promise<Catch> {
     tally.isOver = true;
     for (const child of children) child.kill();
   };
-  let isStuck = false;
-  let runsBefore = 0;
-  const timer = setInterval(() => {
-    isStuck = tally.runs === runsBefore;
-    runsBefore = tally.runs;
-    if (isStuck) stop();
-  }, SEED_MS_MAX);
   try {
     const times = await Promise.all(children.map((child) => follow(child, tally, stop)));
     const { found, runs } = tally;
-    if (isStuck) throw new Error(`a seed from ${firstSeed} on does not end; ${runs} have ended`);
     const cpuSeconds = times.reduce((sum, own) => sum + own, 0);
     return { found, runs, seconds: (performance.now() - startMs) / 1000, cpuSeconds };
   } finally {
-    clearInterval(timer);
     stop();
     await Promise.all(children.map((child) => child.exited));
   }

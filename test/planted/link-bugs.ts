@@ -72,7 +72,6 @@ export const LINKS: readonly PlantedBug[] = [
     name: "unlink-keeps-follower",
     what: "An unlinked follower stays linked to the rest of its group.",
     foundBy: "unlink",
-    firstSeed: 2,
     edits: [
       {
         file: COMMANDS,
@@ -85,7 +84,6 @@ export const LINKS: readonly PlantedBug[] = [
     name: "unlink-of-ended-link-fails",
     what: "A script cannot unlink a pair whose link has ended with another one.",
     foundBy: "unlink",
-    firstSeed: 2,
     edits: [
       { file: COMMANDS, find: "hasEnded(await properties(), summaries, from)", replace: "false" },
     ],

@@ -25,12 +25,18 @@ export function scenariosOf(all: readonly (Throwing | readonly [string, Throwing
   );
 }
 
-/** `run` is "SCENE" or "SCENE: SCENARIO". With the first, consecutive seeds run all scenarios in turn. */
+/** `run` is "SCENE" or "SCENE: SCENARIO". */
+export function partsOfRun(run: string): readonly [scene: string, scenario: string | undefined] {
+  const [, name = run, scenario] = /^(.*?): (.*)$/.exec(run) ?? [];
+  return [name, scenario];
+}
+
+/** Without a scenario in `run`, consecutive seeds run all scenarios in turn. */
 export function sceneOf(
   scenes: ReadonlyMap<string, Scene | Scenarios>,
   run: string,
 ): Scene | undefined {
-  const [, name = run, scenario] = /^(.*?): (.*)$/.exec(run) ?? [];
+  const [name, scenario] = partsOfRun(run);
   const scene = scenes.get(name);
   if (typeof scene !== "object") return scenario === undefined ? scene : undefined;
   if (scenario !== undefined) return scene[scenario];
@@ -40,15 +46,23 @@ export function sceneOf(
 
 const TESTS = join(import.meta.dir, "..");
 
-export async function loadScenes(): Promise<ReadonlyMap<string, Scene | Scenarios>> {
-  const all = new Map<string, Scene | Scenarios>();
+/** By their paths below `test`. */
+export async function loadSceneFiles(): Promise<ReadonlyMap<string, Scenes>> {
+  const files = new Map<string, Scenes>();
   for (const file of [...new Bun.Glob("**/*.scenes.ts").scanSync(TESTS)].sort()) {
     const { NAMED_SCENES }: { NAMED_SCENES?: Scenes } = await import(join(TESTS, file));
     if (NAMED_SCENES === undefined) throw new Error(`test/${file} exports no NAMED_SCENES`);
-    for (const [name, scene] of Object.entries(NAMED_SCENES)) {
+    files.set(file, NAMED_SCENES);
+  }
+  return files;
+}
+
+export async function loadScenes(): Promise<ReadonlyMap<string, Scene | Scenarios>> {
+  const all = new Map<string, Scene | Scenarios>();
+  for (const [file, scenes] of await loadSceneFiles())
+    for (const [name, scene] of Object.entries(scenes)) {
       if (all.has(name)) throw new Error(`test/${file} repeats the name "${name}"`);
       all.set(name, scene);
     }
-  }
   return all;
 }
