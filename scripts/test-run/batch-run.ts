@@ -14,7 +14,7 @@ const TEST_MS_MAX = 300_000;
 /** A process that is still running after this time is killed, and its batch fails. */
 const BATCH_MS_MAX = 30 * 60_000;
 /** A virtual batch has the same result with any share of a core, so this only ends one that hangs. */
-const VIRTUAL_MS_MAX = 3 * BATCH_MS_MAX;
+const VIRTUAL_MS_MAX = 2 * BATCH_MS_MAX;
 
 /** A line of `meter.ts`. `file` is the one whose test has ended, or "" at the start. */
 export interface Reading extends Timing {

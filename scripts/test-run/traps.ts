@@ -15,6 +15,7 @@ type Call = (...words: unknown[]) => unknown;
 const SIMULATOR_SCRIPT = /(^|\/)test\/(planted|simulator)\/[\w/.-]+\.ts$/;
 
 const sprung: Error[] = [];
+const realTimeout = setTimeout;
 
 /** @param isHarmless whether a call with these arguments may pass */
 function trap(owner: object, name: string, isHarmless: Call = () => false): void {
@@ -33,6 +34,8 @@ function spring(name: string): never {
     `Cannot call ${name} on the virtual clock; use the simulator, or add the line "${REAL_TIME}" to the test file`,
   );
   sprung.push(error);
+  // Code that catches the error may then wait for ever.
+  realTimeout(failIfSprung, 0);
   throw error;
 }
 

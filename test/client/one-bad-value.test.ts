@@ -1,4 +1,5 @@
 /** One value that cannot be read takes no others along: in a list and in a batch it fails alone. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { HutchClient, ValueError, json, text } from "../../src/client/index.ts";
 import { type LocalNode, NODE_URL, makeSiblingBucket, startLocalNode } from "./local-node.ts";

@@ -1,4 +1,5 @@
 /** `patch` of a handle: values that merge by themselves, with the codec of the handle, in one request and in batches. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { HutchClient, SiblingsError, text } from "../../src/client/index.ts";
 import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";

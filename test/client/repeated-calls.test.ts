@@ -1,4 +1,5 @@
 /** The error of an uncertain write has the key with which a repeat of its call is the same write. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { hutchDriver } from "../../src/adapters/unstorage.ts";
 import { type Bucket, HutchClient, RequestError, type Send } from "../../src/client/index.ts";

@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import { OVERLOADS_MAX, WAITS_MAX, nextAttempt } from "../../src/client/transport/retry-policy.ts";
 

@@ -1,3 +1,4 @@
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import { utf8 } from "../../src/base/bytes.ts";

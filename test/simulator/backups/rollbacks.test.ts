@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import type { Send } from "../../../src/client/client.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { freshSeed } from "../../support/fresh-seeds.ts";
@@ -103,7 +103,10 @@ test("rollback: equal keys are not sent, and only a restore without a time is ma
   expect(posts).toEqual([expect.stringContaining("last=true")]);
 });
 
+const withoutPauses = () => spyOn(Bun, "sleep").mockResolvedValue(undefined);
+
 test("rollback: an export that breaks off continues after its last key", async () => {
+  using _ = withoutPauses();
   const { put, send } = oneNode();
   for (const key of ["a", "b", "c"]) put(key);
   const breaking: Send = async (url, request) => {
@@ -115,6 +118,7 @@ test("rollback: an export that breaks off continues after its last key", async (
 });
 
 test("rollback: a gap between two lines, and the refusal that follows, are not the end of the export", async () => {
+  using _ = withoutPauses();
   const { put, send } = oneNode();
   for (const key of ["a", "b", "c"]) put(key);
   const starts: (string | null)[] = [];
