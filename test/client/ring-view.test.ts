@@ -1,4 +1,3 @@
-// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import { utf8 } from "../../src/base/bytes.ts";
@@ -111,11 +110,11 @@ describe("routing to owners", () => {
     const count = (path: string): number =>
       world.sent.filter(({ url }) => url.includes(path)).length;
     await bucket.get("k");
-    await Bun.sleep(20);
+    await Bun.sleep(0);
     expect(count("/healthz")).toBeWithin(1, 17);
     for (const key of keys) {
       await bucket.put(key, "v");
-      await Bun.sleep(1);
+      await Bun.sleep(0);
       world.nowMs += 30_000;
       await bucket.put(key, "v");
       const { id } = nodes[replicas[n * partitionOfKey("demo", key, 16)]!]!;
@@ -130,7 +129,7 @@ describe("routing to owners", () => {
     const cluster = new FakeCluster();
     const bucket = clientOf(cluster);
     await bucket.get("k");
-    await Bun.sleep(1);
+    await Bun.sleep(0);
     expect(cluster.hosts("/v1/cluster")).toEqual(["n1:7001", "n1:7001"]);
     cluster.world.sent.length = 0;
     for (const key of keys) await bucket.put(key, "v");
@@ -146,7 +145,7 @@ describe("routing to owners", () => {
     const cluster = new FakeCluster();
     const bucket = clientOf(cluster);
     await bucket.get("k");
-    await Bun.sleep(1);
+    await Bun.sleep(0);
     const [first, second] = cluster.ownersOf("k");
     cluster.down.add(first!);
     cluster.world.sent.length = 0;
@@ -162,16 +161,16 @@ describe("routing to owners", () => {
     const cluster = new FakeCluster();
     const bucket = clientOf(cluster);
     await bucket.get("k");
-    await Bun.sleep(1);
+    await Bun.sleep(0);
     cluster.world.nowMs += 30_000;
     await bucket.get("k");
-    await Bun.sleep(1);
+    await Bun.sleep(0);
     expect(cluster.hosts("/v1/cluster/ring")).toHaveLength(1);
     cluster.layoutVersion = 2;
     cluster.shift = 1;
     cluster.world.nowMs += 30_000;
     await bucket.get("k");
-    await Bun.sleep(1);
+    await Bun.sleep(0);
     cluster.world.sent.length = 0;
     for (const key of keys) await bucket.put(key, "v");
     expect(cluster.hosts()).toEqual(keys.map((key) => cluster.ownersOf(key)[0]!));
@@ -181,7 +180,7 @@ describe("routing to owners", () => {
   async function writtenTo(cluster: FakeCluster, bucket: ReturnType<typeof clientOf>) {
     cluster.world.nowMs += 30_000;
     await bucket.get("k");
-    await Bun.sleep(1);
+    await Bun.sleep(0);
     cluster.world.sent.length = 0;
     for (const key of keys) await bucket.put(key, "v");
     return [...new Set(cluster.hosts())].sort();
@@ -220,14 +219,14 @@ describe("routing to owners", () => {
     const bucket = new HutchClient({ urls, platform: world.platform }).bucket("demo");
     for (let i = 0; i < 4; i++) {
       await bucket.get("k");
-      await Bun.sleep(1);
+      await Bun.sleep(0);
     }
     const asked = (): number => world.sent.filter(({ url }) => url.includes("/v1/cluster")).length;
     expect(asked()).toBe(1);
     expect(new Set(world.sent.map(({ url }) => new URL(url).host)).size).toBe(2);
     world.nowMs += 5000;
     await bucket.get("k");
-    await Bun.sleep(1);
+    await Bun.sleep(0);
     expect(asked()).toBe(2);
   });
 

@@ -6,7 +6,7 @@ import { FakeWorld, problem, reply } from "./fake-world.ts";
 /** A node whose token says which requests it has seen: `new`, then `new+1`, `new+1+2`. */
 function chainOf(session: boolean | string) {
   const world = new FakeWorld(async ({ headers }, count) => {
-    await Bun.sleep(1);
+    await Bun.sleep(0);
     const token = headers.get("X-Session");
     return reply(200, '"v"', token === null ? {} : { "X-Session": `${token}+${count}` });
   });
@@ -117,7 +117,7 @@ describe("session", () => {
     const gaveUp = bucket.get("b", { signal: AbortSignal.abort(new Error("enough")) });
     await expect(gaveUp).rejects.toThrow("enough");
     const later = bucket.get("a");
-    await Bun.sleep(1);
+    await Bun.sleep(0);
     expect(world.sent).toHaveLength(1);
     resolve();
     await Promise.all([first, later]);

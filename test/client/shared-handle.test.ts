@@ -1,4 +1,5 @@
 /** Tasks that share a handle: their read-modify-writes conflict, and the writes after one read do not. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type Bucket, HutchClient, type Send, text } from "../../src/client/index.ts";
 import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";

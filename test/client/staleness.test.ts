@@ -1,4 +1,5 @@
 /** The client's cache for reads with `maxStalenessMs`. `test/simulator/reads/staleness.test.ts` checks the bound itself. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { KvNamespace } from "../../src/adapters/workers.ts";
 import {

@@ -1,4 +1,5 @@
 /** Values as streams: what is sent again and what is not, and downloads that go on at another node. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { HutchClient, RequestError, SiblingsError, ValueError } from "../../src/client/index.ts";
 import { FakeWorld, cut, never, problem, refuse, reply } from "./fake-world.ts";

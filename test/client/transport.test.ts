@@ -214,7 +214,7 @@ describe("retries", () => {
 
   test("a dead node costs no answer, however many calls were on their way to it", async () => {
     const { world, bucket } = clientOf(async ({ url }) => {
-      await Bun.sleep(1);
+      await Bun.sleep(0);
       return url.startsWith(A) ? cut() : reply(200, '"v"');
     });
     const values = await Promise.all(Array.from({ length: 200 }, () => bucket.get("k")));
@@ -321,7 +321,7 @@ describe("deadlines and signals", () => {
     const second = new AbortController();
     const pause = pausing.bucket.get("k", { signal: second.signal });
     while (pausing.world.pendingAlarms === 0 || pausing.world.sent.length === 0) await Bun.sleep(0);
-    await Bun.sleep(1);
+    await Bun.sleep(0);
     second.abort(reason);
     await expect(pause).rejects.toBe(reason);
     expect(pausing.world.pendingAlarms).toBe(0);

@@ -1,4 +1,5 @@
 /** The commands of docs/deploy.md, in their order, on four network namespaces or else on loopback addresses. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   appendFileSync,

@@ -1,4 +1,5 @@
 /** docs/operations.md: its commands in their order on one cluster. */
+// Needs real time.
 import { expect } from "bun:test";
 import { testUnless } from "../harness/skips.ts";
 import { CLUSTER, guide, script, steps, STOP_ALL, withWalk } from "../support/guide.ts";

@@ -1,4 +1,5 @@
 /** The README and the tour are walked here as a new user does: start, put, get, conflict, kill, heal, add a node, stop. */
+// Needs real time.
 import { expect } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** docs/reference/rest.md is made from the routes, and its examples answer as it says. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { EXAMPLES } from "../../scripts/manual/rest-examples.ts";
 import { restPage } from "../../scripts/manual/rest-doc.ts";

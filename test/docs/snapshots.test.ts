@@ -1,4 +1,5 @@
 /** docs/reference/node-snapshots.md: its commands in their order, on one cluster that is lost and restored. */
+// Needs real time.
 import { expect } from "bun:test";
 import { testUnless } from "../harness/skips.ts";
 import { CLUSTER, guide, STOP_ALL, withWalk } from "../support/guide.ts";

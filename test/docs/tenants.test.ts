@@ -1,4 +1,5 @@
 /** docs/tenants.md: its commands in their order, and what it says of a revoked token and of a late write. */
+// Needs real time.
 import { expect } from "bun:test";
 import { testUnless } from "../harness/skips.ts";
 import { guide, script, steps, withWalk } from "../support/guide.ts";

@@ -1,4 +1,5 @@
 /** docs/two-data-centres.md: its commands in their order, on the two clusters that it starts. */
+// Needs real time.
 import { expect } from "bun:test";
 import { testUnless } from "../harness/skips.ts";
 import { guide, steps, withWalk } from "../support/guide.ts";

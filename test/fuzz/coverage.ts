@@ -105,6 +105,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "client/values/content-encoding.ts decodeContent":
     "what the runtime undoes, within a bound; `test/client`",
   "ui/keys/draft.ts": "what somebody has typed, by `JSON.parse`",
+  "ui/keys/empty-value.ts": "the same, and a value that a node has sent",
   "ui/live/live.ts": "events by `EventParser`, made by the node that serves the page",
 };
 

@@ -1,4 +1,5 @@
 /** Damaged requests, to a whole node in virtual time and, byte by byte, to the real server (named cases: `test/http`). */
+// Needs real time.
 import { beforeAll, describe, expect, test } from "bun:test";
 import "../../src/bun/native-kernels.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";

@@ -1,4 +1,5 @@
 /** Records with `ifMatch`, imported into a whole node in this process. */
+// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { HutchClient, text } from "../../src/client/index.ts";
 import { type LocalNode, NODE_URL, startLocalNode } from "../client/local-node.ts";

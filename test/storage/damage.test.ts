@@ -496,7 +496,7 @@ test("a full disk refuses the write, leaves no trace of it, reads on, and takes 
 test("data of a newer format is refused and left as it is", async () => {
   const disk = await diskWithTables(10);
   const text = new TextDecoder().decode(readWholeFile(disk, "IDENTITY")).split("\n")[0]!;
-  const newer = text.replace('"format":1', '"format":99');
+  const newer = text.replace(/"format":\d+/, '"format":99');
   const { crc32 } = await import("../../src/kernels/kernels.ts");
   change(disk, "IDENTITY", () =>
     utf8(`${newer}\n${crc32(utf8(newer)).toString(16).padStart(8, "0")}\n`),

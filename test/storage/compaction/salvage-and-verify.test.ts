@@ -7,7 +7,11 @@ import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { salvageTable, type SalvageResult } from "../../../src/storage/compaction/salvage-table.ts";
 import { verifyTable } from "../../../src/storage/scrub/verify-table.ts";
 import { fileName } from "../../../src/storage/file-names.ts";
-import { bloomOffset, propertiesOffset } from "../../../src/storage/table/footer.ts";
+import {
+  bloomOffset,
+  directoryOffset,
+  propertiesOffset,
+} from "../../../src/storage/table/footer.ts";
 import { TRAILER_BYTES } from "../../../src/storage/table/section.ts";
 import { TableFile } from "../../../src/storage/table/table-file.ts";
 import type { TableMetadata } from "../../../src/storage/table/table-metadata.ts";
@@ -175,11 +179,10 @@ describe("verifyTable", () => {
     const { metadata } = smallTable(disk);
     const tableFile = TableFile.open(disk, metadata);
     const index = tableFile.readIndex();
-    const offsets = [
-      propertiesOffset(tableFile.footer),
-      index.blockOffset(4),
-      index.blockOffset(1),
-    ];
+    const { footer } = tableFile;
+    const inFileOrder = [index.blockOffset(1), index.blockOffset(4), directoryOffset(footer)];
+    // The properties say where the filters end, so they are read before all other sections.
+    const offsets = [...inFileOrder.toReversed(), propertiesOffset(footer)];
     for (const offset of offsets) {
       damageOf(disk).flipBit(PATH, 8 * offset);
       expect(await verify(disk, metadata)).toMatchObject({ offset });
