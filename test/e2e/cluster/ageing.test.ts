@@ -16,6 +16,7 @@ import { Requests } from "../../harness/drills/ageing/requests.ts";
 import { AT_REST, violationsOf } from "../../harness/drills/ageing/rest.ts";
 import { withDirectory } from "../../harness/node-process.ts";
 import { DEFAULT_STORE_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
+import { sliced } from "../../support/long-run.ts";
 
 const MIB = 1024 * 1024;
 /** A rest ends as soon as the space has returned, so only a failure or a very slow machine takes this long. */
@@ -43,12 +44,27 @@ test(
   DRILL_MS_MAX,
 );
 
-test(
-  "a flush that holds up writes for a minute fails the drill",
-  () =>
-    expect(expectSoundAgeing([STALLED_FLUSH])).rejects.toThrow(/has taken more than|were repeated/),
-  DRILL_MS_MAX,
-);
+// In the normal run, the next two tests guard the limits that end such a drill.
+if (sliced(true, false))
+  test(
+    "a flush that holds up writes for a minute fails the drill",
+    () =>
+      expect(expectSoundAgeing([STALLED_FLUSH])).rejects.toThrow(
+        /has taken more than|were repeated/,
+      ),
+    DRILL_MS_MAX,
+  );
+
+test("a write that is held up fails the drill, alone or in a batch", async () => {
+  const stall = Promise.withResolvers<void>();
+  const respond = () => stall.promise.then(() => new Response(null, { status: 204 }));
+  using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: respond });
+  const requests = new Requests(new Prng("stall"), 1, 50);
+  requests.urls = [server.url.origin];
+  await expect(requests.send("PUT", "/k", {})).rejects.toThrow("PUT /k has taken more than 50 ms");
+  await expect(requests.batch([{}])).rejects.toThrow("a batch has taken more than 50 ms");
+  stall.resolve();
+});
 
 test("too many retries fail the drill, although each request succeeds in the end", async () => {
   let count = 0;

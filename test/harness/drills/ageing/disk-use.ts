@@ -96,7 +96,7 @@ const manifestsIn = (dataDir: string): string =>
     .map((name) => `${name} ${sizeOf(dataDir, name)}`)
     .join();
 
-function usedBytesIn(directory: string): number {
+export function usedBytesIn(directory: string): number {
   const names = [...namesIn(directory, "table"), ...namesIn(directory, "blob")];
   return names.reduce((sum, name) => sum + sizeOf(directory, name), 0);
 }

@@ -33,10 +33,12 @@ export class Requests {
   longestMs = 0;
   readonly #prng: Prng;
   readonly #retriesMax: number;
+  readonly #requestMsMax: number;
 
-  constructor(prng: Prng, retriesMax: number) {
+  constructor(prng: Prng, retriesMax: number, requestMsMax: number = REQUEST_MS_MAX) {
     this.#prng = prng;
     this.#retriesMax = retriesMax;
+    this.#requestMsMax = requestMsMax;
   }
 
   send(method: string, path: string, init: RequestInit): Promise<Result> {
@@ -56,12 +58,12 @@ export class Requests {
 
   async #timed<Value>(what: string, run: (signal: AbortSignal) => Promise<Value>): Promise<Value> {
     const startMs = performance.now();
-    const signal = AbortSignal.timeout(REQUEST_MS_MAX);
+    const signal = AbortSignal.timeout(this.#requestMsMax);
     try {
       return await run(signal);
     } catch (cause) {
       if (!signal.aborted) throw cause;
-      throw new Error(`${what} has taken more than ${REQUEST_MS_MAX} ms`, { cause });
+      throw new Error(`${what} has taken more than ${this.#requestMsMax} ms`, { cause });
     } finally {
       this.longestMs = Math.max(this.longestMs, performance.now() - startMs);
     }

@@ -8,7 +8,7 @@
  */
 import type { GrowingCluster } from "../growing-cluster.ts";
 import type { ExpectedBytes } from "./application.ts";
-import { type DiskUse, diskUseOf, stateOf } from "./disk-use.ts";
+import { type DiskUse, diskUseOf, stateOf, unlessGone, usedBytesIn } from "./disk-use.ts";
 
 const MIB = 1024 * 1024;
 export const TABLE_BYTES = MIB;
@@ -36,7 +36,10 @@ export interface Rest {
   readonly tookMs: number;
 }
 
-/** Measures until the bounds hold. The last measurement begins after `waitMs`, however slow the earlier ones were. */
+/**
+ * Measures until the bounds hold. The last measurement begins after `waitMs`, however slow the earlier ones were.
+ * A measurement compacts a copy of each node, so the first waits until the sizes of the files could be within the bounds.
+ */
 export async function untilReclaimed(
   cluster: GrowingCluster,
   expected: ExpectedBytes,
@@ -44,6 +47,13 @@ export async function untilReclaimed(
   waitMs: number,
 ): Promise<Rest> {
   const startMs = performance.now();
+  const dataDirs = cluster.names.map((name) => cluster.dataDir(name));
+  const usedBytesMax =
+    bound.factor * liveBytesMaxOf(expected, dataDirs.length) + dataDirs.length * bound.extraBytes;
+  const usedBytes = (): number =>
+    dataDirs.reduce((sum, dataDir) => sum + (unlessGone(() => usedBytesIn(dataDir)) ?? 0), 0);
+  while (usedBytes() > usedBytesMax && performance.now() - startMs < waitMs)
+    await Bun.sleep(LOOK_EVERY_MS);
   const measured = new Map<string, NodeUse & { readonly state: string }>();
   for (;;) {
     const tookMs = performance.now() - startMs;
@@ -72,12 +82,15 @@ export function violationsOf(
         `${name} takes ${mib(usedBytes)} MiB, above ${factor} times its ${mib(liveBytes)} live MiB plus ${mib(extraBytes)}`,
     );
   const liveBytes = uses.reduce((sum, use) => sum + use.liveBytes, 0);
-  const liveBytesMax = expected.max + uses.length * SYSTEM_BYTES_MAX;
+  const liveBytesMax = liveBytesMaxOf(expected, uses.length);
   if (liveBytes < expected.min || liveBytes > liveBytesMax)
     violations.push(
       `the nodes keep ${mib(liveBytes)} live MiB instead of ${mib(expected.min)} to ${mib(liveBytesMax)}`,
     );
   return violations;
 }
+
+const liveBytesMaxOf = (expected: ExpectedBytes, nodeCount: number): number =>
+  expected.max + nodeCount * SYSTEM_BYTES_MAX;
 
 export const mib = (bytes: number): string => (bytes / MIB).toFixed(1);
