@@ -39,6 +39,9 @@
  *
  * Kvrocks (RocksDB) has zstd, synced writes and a block cache of 128 MiB.
  *
+ * The nodes run from the source, or as the executable that `TESTED_PROGRAM` names. With `--base`, `--mapped-tb` or
+ * `--gc-pauses`, they always run from the source.
+ *
  * The bench needs Linux.
  */
 import { chartOf } from "./soak/chart.ts";

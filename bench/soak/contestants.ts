@@ -9,7 +9,7 @@ import { temporaryDirectory } from "../support/cleanup.ts";
 import { CHECKOUT, HAS_ETCD } from "../support/clusters.ts";
 import { refuse } from "../support/options.ts";
 import { etcdContestant } from "./etcd-members.ts";
-import { HutchNodes } from "./hutch-nodes.ts";
+import { HutchNodes, type Program } from "./hutch-nodes.ts";
 import { keptData } from "./kept-data.ts";
 import { kvrocksContestant } from "./kvrocks-server.ts";
 import type { Plan } from "./plan.ts";
@@ -34,14 +34,22 @@ export async function prepareContestants(plan: Plan, keep?: string): Promise<Con
     BuiltStore.write(writer, { keyCount, isExpired: false }, path),
   );
   const store = await BuiltStore.open(writer, tables);
-  const hutch = (name: string, role: Role, checkout: string): Contestant => ({
+  const hutch = (name: string, role: Role, program: Program): Contestant => ({
     name,
     role,
-    start: () => HutchNodes.start(plan, store, { checkout }),
+    start: () => HutchNodes.start(plan, store, program),
   });
-  const contestants = [hutch("hutch", "own", CHECKOUT)];
-  if (other !== undefined) contestants.push(hutch(`hutch ${basename(against!)}`, "other", other));
+  const contestants = [hutch("hutch", "own", ownProgram(plan))];
+  if (other !== undefined)
+    contestants.push(hutch(`hutch ${basename(against!)}`, "other", { checkout: other }));
   if (peer === "Kvrocks") contestants.push(await kvrocksContestant(KVROCKS!, root, keyCount));
   if (peer === "etcd") contestants.push(await etcdContestant(plan.nodeCount, root, keyCount));
   return contestants;
+}
+
+/** An executable takes no preloads, and is no fair match for the source of another version. */
+function ownProgram({ against, mappedTerabytes, logsCollections }: Plan): Program {
+  const executable = process.env["TESTED_PROGRAM"];
+  const needsSource = against !== undefined || mappedTerabytes > 0 || logsCollections;
+  return executable && !needsSource ? { executable } : { checkout: CHECKOUT };
 }
