@@ -16,6 +16,7 @@ import {
 } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { EXCUSES } from "../../harness/excuses.ts";
+import { sliced } from "../../support/long-run.ts";
 
 const RESERVE_BYTES = 8 * 2 ** 20;
 const RECOVERY_MS_MAX = 180_000;
@@ -95,37 +96,40 @@ test("with three quarters of the reserve free, the runbook's deletes and compact
     await untilWritable(cluster);
   }));
 
-test("when the live data does not fit, the runbook's new nodes let writes resume", () =>
-  onSmallDisks(SIZES, async (cluster) => {
-    const run = (command: string) => hutch([...command.split(" "), "--url", cluster.url(0)]);
-    let count = 0;
-    while ((await send(cluster, "PUT", count, { "X-Consistency": "ALL" })) === 204) count++;
-    expect((await run("doctor")).stdout).toContain("Writes are refused on n1");
-    const added: NodeProcess[] = [];
-    try {
-      for (const name of ["n4", "n5", "n6"]) {
-        const place = `--node-id ${name} --rack ${name} --peer 127.0.0.1:${freePort()} --seeds ${cluster.peerAddress(0)}`;
-        const args = `${SIZES} --preset local ${place}`.split(" ");
-        added.push(await NodeProcess.start(join(cluster.directory, name), { args }));
+// The normal run has the next two in `full-disk.scenes.ts`, as `nodesAreAdded` and `burstExpires`.
+if (sliced(true, false))
+  test("when the live data does not fit, the runbook's new nodes let writes resume", () =>
+    onSmallDisks(SIZES, async (cluster) => {
+      const run = (command: string) => hutch([...command.split(" "), "--url", cluster.url(0)]);
+      let count = 0;
+      while ((await send(cluster, "PUT", count, { "X-Consistency": "ALL" })) === 204) count++;
+      expect((await run("doctor")).stdout).toContain("Writes are refused on n1");
+      const added: NodeProcess[] = [];
+      try {
+        for (const name of ["n4", "n5", "n6"]) {
+          const place = `--node-id ${name} --rack ${name} --peer 127.0.0.1:${freePort()} --seeds ${cluster.peerAddress(0)}`;
+          const args = `${SIZES} --preset local ${place}`.split(" ");
+          added.push(await NodeProcess.start(join(cluster.directory, name), { args }));
+        }
+        await untilWritable(cluster);
+        for (let at = 0; at < count; at++) expect(await send(cluster, "GET", at)).toBe(200);
+      } finally {
+        for (const { child } of added) child.kill("SIGKILL");
+        await Promise.all(added.map(({ child }) => child.exited));
       }
-      await untilWritable(cluster);
-      for (let at = 0; at < count; at++) expect(await send(cluster, "GET", at)).toBe(200);
-    } finally {
-      for (const { child } of added) child.kill("SIGKILL");
-      await Promise.all(added.map(({ child }) => child.exited));
-    }
-  }));
+    }));
 
-test("writes resume by themselves when the burst that has filled three unequal disks expires", () =>
-  onSmallDisks(`${SIZES} ${SHORT_DELAYS}`, async (cluster) => {
-    const startMs = performance.now();
-    for (let at = 0, isFull = false; !isFull; at += 8) {
-      // With a fixed TTL, a slow machine would free expired values as fast as it writes them.
-      const ttl = `${10 + Math.floor((performance.now() - startMs) / 1000)}s`;
-      const puts = Array.from({ length: 8 }, (_, i) =>
-        send(cluster, "PUT", at + i, { "X-TTL": ttl }),
-      );
-      isFull = (await Promise.all(puts)).every((status) => status === 507);
-    }
-    expect(await untilWritable(cluster)).toBe(204);
-  }));
+if (sliced(true, false))
+  test("writes resume by themselves when the burst that has filled three unequal disks expires", () =>
+    onSmallDisks(`${SIZES} ${SHORT_DELAYS}`, async (cluster) => {
+      const startMs = performance.now();
+      for (let at = 0, isFull = false; !isFull; at += 8) {
+        // With a fixed TTL, a slow machine would free expired values as fast as it writes them.
+        const ttl = `${10 + Math.floor((performance.now() - startMs) / 1000)}s`;
+        const puts = Array.from({ length: 8 }, (_, i) =>
+          send(cluster, "PUT", at + i, { "X-TTL": ttl }),
+        );
+        isFull = (await Promise.all(puts)).every((status) => status === 507);
+      }
+      expect(await untilWritable(cluster)).toBe(204);
+    }));
