@@ -109,25 +109,27 @@ describe("on one cluster, which each test leaves whole", () => {
   });
 });
 
-test("one-way and bridge partitions and a flapping link lose nothing, and soon all agree", async () => {
-  const relay = await PeerRelay.start(ALL.length);
-  const options = { args: ARGS, argsOf: (index: number) => relay.argsOf(index) };
-  const body = async (cut: ClusterProcess): Promise<void> => {
-    // Owners only, so that what was acknowledged is what is read.
-    const load = new ClusterLoad(cut, { seed: 111, through: ALL, level: STRICT });
-    const prng = new Prng("row-111");
-    load.start();
-    for (const fault of ["one-way", "bridge", "flap"] as const)
-      await networkFault(relay, ALL.length, fault, prng, 1500);
-    await untilAllUp(cut);
-    await load.acknowledgedAtLeast(WRITES_MIN);
-    await load.stop();
-    await untilNoHints(cut, 0);
-    await expectSound(cut, load);
-  };
-  try {
-    await withCluster(ALL.length, body, options);
-  } finally {
-    relay.stop();
-  }
-});
+// The normal run has these faults in `cluster-scenarios.test.ts`, and real partitions in `nemesis.test.ts`.
+if (sliced(true, false))
+  test("one-way and bridge partitions and a flapping link lose nothing, and soon all agree", async () => {
+    const relay = await PeerRelay.start(ALL.length);
+    const options = { args: ARGS, argsOf: (index: number) => relay.argsOf(index) };
+    const body = async (cut: ClusterProcess): Promise<void> => {
+      // Owners only, so that what was acknowledged is what is read.
+      const load = new ClusterLoad(cut, { seed: 111, through: ALL, level: STRICT });
+      const prng = new Prng("row-111");
+      load.start();
+      for (const fault of ["one-way", "bridge", "flap"] as const)
+        await networkFault(relay, ALL.length, fault, prng, 1500);
+      await untilAllUp(cut);
+      await load.acknowledgedAtLeast(WRITES_MIN);
+      await load.stop();
+      await untilNoHints(cut, 0);
+      await expectSound(cut, load);
+    };
+    try {
+      await withCluster(ALL.length, body, options);
+    } finally {
+      relay.stop();
+    }
+  });

@@ -1,4 +1,4 @@
-/** A slice of `bun run nemesis`, on loopback and, where the machine has them, in namespaces; and that nothing is left of it, whatever ends it. */
+/** A slice of `bun run nemesis`, in namespaces or on loopback; and that nothing is left of it, whatever ends it. */
 // Needs real time.
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { abilitiesOfThisMachine } from "../../harness/nemesis/abilities.ts";
 import { leftoversOf, runNameOf } from "../../harness/nemesis/scratch.ts";
 import { testUnless } from "../../harness/skips.ts";
+import { sliced } from "../../support/long-run.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 
@@ -38,26 +39,31 @@ function struck(said: string, kind: string): number {
   return Number(row?.[1] ?? 0);
 }
 
-test("kills, stops and partitions on loopback: no violation, and nothing is left of the run", async () => {
-  const kinds = ["--kinds", "kill,stop,split,one way,bad link", "--pace", "0.25"];
-  const said = await whole("--on", "loopback", "--minutes", "0.25", ...kinds);
-  expect(said).toContain("no violations");
+function expectFaultsAndEvidence(said: string, others: readonly string[]): void {
   expect(struck(said, "kill")).toBeGreaterThan(0);
   // Too many may not be away at once, and on a busy machine they are away for longer: what does not fit is left out.
-  const others = ["stop", "split", "one way"].map((kind) => struck(said, kind));
-  expect(Math.max(...others)).toBeGreaterThan(0);
+  expect(Math.max(...others.map((kind) => struck(said, kind)))).toBeGreaterThan(0);
   for (const name of ["plan.json", "history.jsonl.gz", "n1.log"])
     expect(existsSync(join(out, name))).toBe(true);
-});
+}
 
 const { namespaces } = await abilitiesOfThisMachine();
+
+// In the normal run, one of the two places is enough.
+if (sliced(true, namespaces !== undefined))
+  test("kills, stops and partitions on loopback: no violation, and nothing is left of the run", async () => {
+    const kinds = ["--kinds", "kill,stop,split,one way,bad link", "--pace", "0.25"];
+    const said = await whole("--on", "loopback", "--minutes", "0.25", ...kinds);
+    expect(said).toContain("no violations");
+    expectFaultsAndEvidence(said, ["stop", "split", "one way"]);
+  });
 
 testUnless(namespaces)(
   "everything that this machine can do in namespaces: no violation, and nothing is left of the run",
   async () => {
     const said = await whole("--on", "namespaces", "--minutes", "0.4", "--pace", "0.5");
     expect(said).toContain("no violations");
-    expect(struck(said, "kill")).toBeGreaterThan(0);
+    expectFaultsAndEvidence(said, ["stop", "split", "one way", "isolate", "bridge"]);
   },
 );
 
