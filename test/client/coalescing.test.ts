@@ -1,15 +1,27 @@
 /** Simultaneous calls on a whole node in this process: they travel together, and nothing else changes. */
-// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { HutchClient, type Send, bytes } from "../../src/client/index.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
+import { webPlatform } from "../../src/client/platform/web-platform.ts";
+import { platformOn } from "../support/fakes/clock-platform.ts";
+import { TurnClock } from "../support/fakes/turn-clock.ts";
+import { startMemoryNode } from "../support/memory-node.ts";
+import { NODE_URL } from "./local-node.ts";
 
-let node: LocalNode;
+const TURN_MS = 1;
+const clock = new TurnClock();
+const platform = { ...platformOn(clock), atEndOfTurn: webPlatform.atEndOfTurn };
+
+let node: { readonly send: Send };
+let stopClock: () => void;
 let nameCount = 0;
 
-beforeAll(async () => void (node = await startLocalNode("always")));
-afterAll(() => node.close());
+beforeAll(async () => {
+  stopClock = clock.run(TURN_MS);
+  const { app } = await startMemoryNode(clock, { walSegmentBytes: "8MiB" });
+  node = { send: async (url, init) => app.fetch(new Request(url, init)) };
+});
+afterAll(() => stopClock());
 
 const times = (count: number, call: (index: number) => Promise<unknown>) =>
   Promise.all(Array.from({ length: count }, (_, index) => call(index)));
@@ -19,7 +31,7 @@ const isBatch = (url: string) => url.endsWith("/v1/batch");
 async function setUp(options = {}, properties = {}, send: Send = node.send) {
   const urls: string[] = [];
   const fetch: Send = (url, init) => (urls.push(url), send(url, init));
-  const client = new HutchClient({ urls: [NODE_URL], fetch, coalesce: true, ...options });
+  const client = new HutchClient({ urls: [NODE_URL], fetch, platform, coalesce: true, ...options });
   const name = `b${nameCount++}`;
   await client.ensure({ [name]: properties });
   const bucket = client.bucket(name);

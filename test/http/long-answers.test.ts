@@ -9,14 +9,14 @@ const MIB = 1024 * 1024;
 const JSON_TYPE = { "Content-Type": "application/json" };
 
 const TICK_MS = 50;
-let ticking: Timer | undefined;
-afterEach(() => clearInterval(ticking));
+let stopClock: (() => void) | undefined;
+afterEach(() => stopClock?.());
 
 /** One key with a value of 2 MiB, and one with two such siblings. */
 async function stocked(options: Parameters<typeof fixture>[0] = {}): Promise<Fixture> {
   // The node's time runs, because its exports take turns. That of the application stands, so no answer is too slow.
   const f = await fixture({ clock: new TurnClock(), ...options });
-  ticking = setInterval(() => f.clock.advance(TICK_MS), 1);
+  stopClock = f.clock.run(TICK_MS);
   await f.kv.buckets.set("demo", "put", { valueBytesMax: 16 * MIB, blindPut: "sibling" });
   const value = 'é"\n'.repeat(MIB / 2);
   await f.send("PUT /v1/kv/demo/one", value, { "Content-Type": "text/plain" });

@@ -11,6 +11,8 @@ import { DEFAULT_HTTP_LIMITS, type HttpLimits } from "../../src/http/request/lim
 import { type Logger, silentLogger } from "../../src/ports/logger.ts";
 import { Sidecar } from "../../src/sidecar/sidecar.ts";
 import { type Fixture, senderTo } from "../http/fixture.ts";
+import { platformOn } from "../support/fakes/clock-platform.ts";
+import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { thresholdFactorIn } from "../../src/cli/console/threshold-factor.ts";
 
 export type Front = Pick<HttpServer, "port" | "stop">;
@@ -59,7 +61,7 @@ export function startBehindSidecar(
   return { port: front.port, stop };
 }
 
-/** Returns the fixture with a `send` that passes through a sidecar, without any socket. */
+/** Returns the fixture with a `send` that passes through a sidecar, without any socket. Its time stands. */
 function behindSidecar(fixture: Fixture): Fixture {
   const send: Send = async (url, request) => {
     const response = await fixture.app.fetch(new Request(url, request));
@@ -99,6 +101,7 @@ function sidecarOf(
     platform: {
       ...sidecarPlatform(urls, "", logger),
       ...(send && { send, sendEncoded: send, preventResend: undefined, descriptorsMax: Infinity }),
+      ...(send && platformOn(new TurnClock())),
     },
     logger,
   });

@@ -13,6 +13,16 @@ export class TurnClock extends ManualClock {
     this.stepWall(wallMs - this.wallMs());
   }
 
+  /** Lets `stepMs` pass in each turn of the event loop, until the returned function is called. */
+  run(stepMs: number): () => void {
+    const step = (): void => {
+      turn = setImmediate(step);
+      this.advance(stepMs);
+    };
+    let turn = setImmediate(step);
+    return () => clearImmediate(turn);
+  }
+
   /** A later turn needs no time to pass. */
   override sleep(delayMs: number): Promise<void> {
     if (delayMs === 0) return new Promise((resolve) => void setImmediate(resolve));
