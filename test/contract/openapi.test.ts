@@ -11,7 +11,7 @@ import { ClusterProcess } from "../harness/node-process.ts";
 import { fixture } from "../http/fixture.ts";
 import { OpenApiChecker } from "../support/models/openapi-checker.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
-import { Target } from "./target.ts";
+import { isSlice, Target } from "./target.ts";
 
 const SIBLINGS = { accept: "application/vnd.hutch.siblings+json" };
 const LINES = { accept: "application/x-ndjson" };
@@ -246,7 +246,7 @@ test("the responses about a node", async () => {
     await get(path, { "if-none-match": (await get(path)).headers.get("etag") }, 304);
 });
 
-test("the client of docs/reference/openapi.md is generated, type-checks under strict, and runs", async () => {
+async function generateAndRun(): Promise<void> {
   const run = async (...words: string[]): Promise<string> => {
     const child = Bun.spawn([process.execPath, ...words], {
       cwd: directory,
@@ -303,7 +303,13 @@ test("the client of docs/reference/openapi.md is generated, type-checks under st
   const said = [...program!.matchAll(/console\.log.* \/\/ (.+)/g)].map(([, line]) => line);
   expect(said.length).toBeGreaterThan(2);
   expect((await run("client.ts")).trim().split("\n")).toEqual(said);
-});
+}
+
+if (!isSlice())
+  test(
+    "the client of docs/reference/openapi.md is generated, type-checks under strict, and runs",
+    generateAndRun,
+  );
 
 test("the responses about the cluster", async () => {
   for (const path of ["", "/nodes", "/ring", "/ring?key=b/one", "/layout", "/scale", "/findings"])

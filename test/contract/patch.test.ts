@@ -2,6 +2,8 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { type Answer, contextOf, contractNode, expectProblem } from "./client.ts";
+import { isSlice } from "./target.ts";
+const RUN_COUNT = isSlice() ? 5 : 60;
 const { call, json } = contractNode();
 
 let keyCount = 0;
@@ -50,7 +52,7 @@ describe("PATCH", () => {
         const read = await Promise.all(paths.map((path) => call("GET", path)));
         expect(new Set(read.map(({ status }) => status)).size).toBe(1);
       }),
-      { seed: 1, numRuns: 60 },
+      { seed: 1, numRuns: RUN_COUNT },
     );
   });
 

@@ -3,6 +3,7 @@ import { afterAll, describe } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { sliced } from "../support/long-run.ts";
 import { makeCredentials } from "../support/node-credentials.ts";
 import { CONTRACT_FILES, declareAgain } from "./target.ts";
 
@@ -10,5 +11,6 @@ const directory = mkdtempSync(join(tmpdir(), "hutch-contract-sidecar-"));
 const credentials = await makeCredentials(directory);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
+const way = { credentials, isSlice: sliced(false, true) };
 for (const name of CONTRACT_FILES)
-  describe(`through a sidecar, ${name}`, () => declareAgain(name, { credentials }));
+  describe(`through a sidecar, ${name}`, () => declareAgain(name, way));

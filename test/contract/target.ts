@@ -21,6 +21,8 @@ interface Way {
   /** With them, the target is a sidecar. */
   readonly credentials?: Credentials;
   readonly isHttp2?: boolean;
+  /** A file then leaves dear work that does not depend on the target to its own run. */
+  readonly isSlice?: boolean;
 }
 
 let ofLoadingFile: Way = {};
@@ -35,6 +37,9 @@ export async function declareAgain(name: string, way: Way): Promise<void> {
     ofLoadingFile = {};
   }
 }
+
+/** A test file asks while it loads. */
+export const isSlice = (): boolean => ofLoadingFile.isSlice === true;
 
 /** A test file makes its target while it loads. */
 export class Target {
