@@ -170,31 +170,51 @@ test("consistency.md: a lock", () =>
     expect((await stored("names", key)).values).toEqual(isLive ? ["old"] : []);
   }));
 
-async function addInPython(url, bucket, key, item) {
-  const program = `from carts import add_to_cart; add_to_cart("${bucket}", "${key}", "${item}")`;
-  const child = Bun.spawn([required("python3-requests"), "-B", "-c", program], {
+/** It loads the recipe anew for each line of its input. Importing `requests` takes far longer than a call. */
+const PYTHON_CALLER = `
+import importlib, os, sys, carts
+for line in sys.stdin:
+    os.environ["HUTCH_URL"], *arguments = line.split()
+    importlib.reload(carts).add_to_cart(*arguments)
+    print(end=".", flush=True)`;
+
+function startPython() {
+  const child = Bun.spawn([required("python3-requests"), "-B", "-c", PYTHON_CALLER], {
     cwd: join(ROOT, "examples/python"),
-    stderr: "pipe",
-    env: { ...process.env, no_proxy: "127.0.0.1", HUTCH_URL: url },
+    stdio: ["pipe", "pipe", "pipe"],
+    env: { ...process.env, no_proxy: "127.0.0.1" },
   });
-  expect([await child.stderr.text(), await child.exited]).toEqual(["", 0]);
+  const printed = child.stdout.getReader();
+  return {
+    async add(url, bucket, key, item) {
+      await child.stdin.write(`${url} ${bucket} ${key} ${item}\n`);
+      await child.stdin.flush();
+      if ((await printed.read()).done) throw new Error("Python has ended");
+    },
+    async [Symbol.asyncDispose]() {
+      await child.stdin.end();
+      expect([await child.stderr.text(), await child.exited]).toEqual(["", 0]);
+    },
+  };
 }
 
 for (const kind of Object.keys(KINDS))
-  testUnless(lacking("python3-requests"))(`carts.py: read, merge and write, ${kind}`, () =>
-    inEachState(kind, ["old"], async ({ key, old, isLive, expiresAt }) => {
-      await race(({ url, who }) => addInPython(url, kind, key, who));
+  testUnless(lacking("python3-requests"))(`carts.py: read, merge and write, ${kind}`, async () => {
+    await using ann = startPython();
+    await using bob = startPython();
+    await inEachState(kind, ["old"], async ({ key, old, isLive, expiresAt }) => {
+      await race(({ url, who }) => ({ ann, bob })[who].add(url, kind, key, who));
       const raced = await stored(kind, key);
       expect(unionOf(raced.values)).toEqual([...CALLERS, ...old]);
       expect(raced.expiries).not.toContain(undefined);
       if (isLive) expect(raced.expiries).toEqual([expiresAt]);
-      await addInPython(cluster.url(2), kind, key, "cy");
+      await ann.add(cluster.url(2), kind, key, "cy");
       expect(await stored(kind, key)).toEqual({
         values: [[...CALLERS, "cy", ...old]],
         expiries: [raced.expiries.sort().at(-1)],
       });
-    }),
-  );
+    });
+  });
 
 testUnless(lacking("python3-requests"))(
   "carts.py: a cart that expires between the read and the write",
@@ -222,7 +242,8 @@ testUnless(lacking("python3-requests"))(
         return response;
       },
     });
-    await addInPython(slow.url.origin, "ordinary", key, "ann");
+    await using python = startPython();
+    await python.add(slow.url.origin, "ordinary", key, "ann");
     expect(statuses).toEqual([200, 400, 404, 204]);
     expect(await stored("ordinary", key)).toEqual({
       values: [["ann"]],
