@@ -1,10 +1,7 @@
 /** The order, the queues and the errors of the built client's calls. */
 // Needs real time.
-import { describe, test } from "bun:test";
-import { sharedNode, testScenes } from "./client-runner.ts";
+import { sharedNode, testScenesInTurn } from "./client-runner.ts";
 
 const node = sharedNode();
 
-describe("write order", () => testScenes("order.mjs", () => node, { declare: test.concurrent }));
-describe("queues", () => testScenes("queues.mjs", () => node));
-describe("errors", () => testScenes("errors.mjs", () => node, { declare: test.concurrent }));
+for (const file of ["order.mjs", "queues.mjs", "errors.mjs"]) testScenesInTurn(file, () => node);

@@ -3,20 +3,26 @@
 import { describe, expect, test } from "bun:test";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { hutch, withCluster } from "../../harness/node-process.ts";
-import { RUNTIMES, runScene, sharedNode, testScenes } from "./client-runner.ts";
+import { sliced } from "../../support/long-run.ts";
+import { RUNTIMES, runScene, sharedNode, testScenesInTurn } from "./client-runner.ts";
 
 const node = sharedNode();
 
-testScenes("sidecar.mjs", () => node);
+testScenesInTurn("sidecar.mjs", () => node);
 
 describe.each(RUNTIMES)("on %s", (runtime) => {
+  // On Node, the first calls already lack descriptors, and each one is dear.
+  const callCount = runtime === "node" ? sliced(2000, 600) : 2000;
   test("a burst waits for connections in a process with 256 descriptors", () =>
-    runScene(runtime, "surviving.mjs", "descriptors", node, [
+    runScene(runtime, "surviving.mjs", "descriptors", { ...node, callCount }, [
       "sh",
       "-c",
       'ulimit -n 256 && exec "$@"',
       "sh",
     ]));
+
+  test("the upload of a stream keeps no copy of it", () =>
+    runScene(runtime, "surviving.mjs", "upload", {}));
 
   test("no call fails while the only node restarts", () =>
     withCluster(

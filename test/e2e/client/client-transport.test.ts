@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { describeUnless, lacking } from "../../harness/skips.ts";
 import { testTls } from "../../support/test-certificates.ts";
-import { sharedNode, testScenes } from "./client-runner.ts";
+import { sharedNode, testScenes, testScenesInTurn } from "./client-runner.ts";
 import { NodeProcess } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { required } from "../../harness/prerequisites.ts";
@@ -24,9 +24,9 @@ testScenes("surroundings.mjs", () => node);
 testScenes("undici.mjs", () => node, { runtimes: ["node"] });
 testScenes("localhost.mjs", () => node, { runtimes: ["bun"] });
 
-describe("on a port", () => testScenes("http.mjs", () => node));
+describe("on a port", () => testScenesInTurn("http.mjs", () => node));
 describe("on a socket", () =>
-  testScenes("http.mjs", () => ({ url: node.socketUrl, socketsIn: node.directory })));
+  testScenesInTurn("http.mjs", () => ({ url: node.socketUrl, socketsIn: node.directory })));
 describe("with ca", () => {
   let secure: NodeProcess;
   beforeAll(async () => {
@@ -39,7 +39,7 @@ describe("with ca", () => {
     secure = await NodeProcess.start(join(node.directory, "secure"), { tls: true, args });
   });
   afterAll(() => secure?.end("SIGKILL"));
-  testScenes("http.mjs", () => ({ url: secure.url, ...tls }));
+  testScenesInTurn("http.mjs", () => ({ url: secure.url, ...tls }));
 });
 
 /** The arguments of proxies that close a connection after one idle second. */

@@ -1,8 +1,13 @@
-/** Runs one scene: main.mjs FILE TITLE JSON. The process has to end by itself, so the client may keep nothing alive. */
+/**
+ * Runs scenes in turn, and prints the title of each that has passed: main.mjs FILE JSON, where JSON has the input of
+ * each title. The process has to end by itself, so the client may keep nothing alive.
+ */
 import { closeServers } from "./tools.mjs";
 
-const [file, title, given] = process.argv.slice(2);
+const [file, inputs] = process.argv.slice(2);
 const { scenes } = await import(`./${file}`);
-await scenes[title](JSON.parse(given));
-closeServers();
-console.log("done");
+for (const [title, given] of Object.entries(JSON.parse(inputs))) {
+  await scenes[title](given);
+  closeServers();
+  console.log(title);
+}

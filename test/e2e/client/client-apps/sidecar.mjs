@@ -1,7 +1,5 @@
 /** The client beside an application: sessions, cached pages, and the habits of each runtime. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import http from "node:http";
 import { ValueError, bytes, text } from "hutch/client";
 import {
   allGive,
@@ -15,6 +13,8 @@ import {
 } from "./tools.mjs";
 
 const CACHE = { cache: { bytesMax: "1MiB" } };
+/** A node ends the writes of a batch after this time, and the client sends the rest in another. */
+const CHAIN_MS_MAX = 1000;
 /** The text "hello". */
 const ZSTD = Buffer.from("28b52ffd200529000068656c6c6f", "hex");
 
@@ -117,7 +117,7 @@ export const scenes = {
   async "a put in a batch keeps its type, and a foreign expiry is refused unless a TTL is beside it"(
     given,
   ) {
-    const warnings = [];
+    const [warnings, { warn }] = [[], console];
     console.warn = (message) => warnings.push(message);
     const bucket = bucketOf(given);
     await bucket.batch([{ op: "put", key: "a", value: { a: 1 } }]);
@@ -125,14 +125,17 @@ export const scenes = {
     for (const options of [{ ex: 60 }, { expirationTtl: 60 }])
       await assert.rejects(bucket.put("a", 1, options), /give "ttl"/);
     for (const value of [1, 2]) await bucket.put("a", value, { ex: 60, ttl: 60 });
+    console.warn = warn;
     assert.deepEqual(warnings, ['hutch: the option "ex" of put() has no effect']);
   },
 
   async "100 puts to one key pass a slow link in a few round trips"(given) {
     const proxy = await proxyTo(given, 20);
     const bucket = bucketOf(proxy);
+    const startMs = performance.now();
     await times(100, (value) => bucket.put("k", value));
-    assert.ok(proxy.requestCount() <= 4, `${proxy.requestCount()} requests`);
+    const cutsMax = Math.floor((performance.now() - startMs) / CHAIN_MS_MAX);
+    assert.ok(proxy.requestCount() <= 4 + cutsMax, `${proxy.requestCount()} requests`);
     assert.equal(await bucket.get("k"), 99);
   },
 
@@ -186,27 +189,6 @@ export const scenes = {
       [codes, await bucketOf(given).get("k")],
       [["node-unreachable", "bad-ttl", "bad-value"], 3],
     );
-  },
-
-  async "the upload of a stream keeps no copy of it"() {
-    const sink = http.createServer((request, response) =>
-      request.resume().on("end", () => response.writeHead(204, { "X-Node": "sink" }).end()),
-    );
-    await once(sink.listen(0, "127.0.0.1"), "listening");
-    let peakBytes = 0;
-    async function* pieces() {
-      for (let count = 0; count < 600; count++) {
-        yield new Uint8Array(1 << 20).fill(1);
-        peakBytes = Math.max(peakBytes, process.memoryUsage.rss());
-      }
-    }
-    await bucketOf({ url: `http://127.0.0.1:${sink.address().port}`, name: "b" }).upload(
-      "k",
-      pieces(),
-    );
-    sink.close();
-    sink.closeAllConnections();
-    assert.ok(peakBytes < 350 * 2 ** 20, `${peakBytes} bytes`);
   },
 
   async "beside a node that hangs, the application's own fetch has room"(given) {

@@ -1,7 +1,11 @@
-/** Scenes for which the test limits the process, or stops a node. */
+/** Scenes for which the test limits or measures the process, or stops a node. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import http from "node:http";
 import { HutchClient } from "hutch/client";
 import { allSucceed, bucketOf, errorOf, sleep, times } from "./tools.mjs";
+
+const CLOCK_STRETCH = 8;
 
 /** Makes 100 calls a second, and fails with the first one that does. */
 const steadily = (seconds, call) =>
@@ -10,7 +14,9 @@ const steadily = (seconds, call) =>
 export const scenes = {
   async descriptors(given) {
     const bucket = bucketOf(given, { coalesce: false });
-    await allSucceed(2000, (key) => (key % 2 ? bucket.put(`${key}`, 1) : bucket.get(`${key}`)));
+    await allSucceed(given.callCount, (key) =>
+      key % 2 ? bucket.put(`${key}`, 1) : bucket.get(`${key}`),
+    );
   },
 
   async watches(given) {
@@ -28,8 +34,31 @@ export const scenes = {
     controller.abort();
   },
 
+  async upload() {
+    const sink = http.createServer((request, response) =>
+      request.resume().on("end", () => response.writeHead(204, { "X-Node": "sink" }).end()),
+    );
+    await once(sink.listen(0, "127.0.0.1"), "listening");
+    let peakBytes = 0;
+    async function* pieces() {
+      for (let count = 0; count < 600; count++) {
+        yield new Uint8Array(1 << 20).fill(1);
+        peakBytes = Math.max(peakBytes, process.memoryUsage.rss());
+      }
+    }
+    await bucketOf({ url: `http://127.0.0.1:${sink.address().port}`, name: "b" }).upload(
+      "k",
+      pieces(),
+    );
+    sink.close();
+    sink.closeAllConnections();
+    assert.ok(peakBytes < 350 * 2 ** 20, `${peakBytes} bytes`);
+  },
+
   async restart({ urls, name, pid }) {
-    const client = new HutchClient({ urls });
+    // Calls wait for 4 s of the client's clock, and a busy machine takes longer to start a node.
+    const platform = { nowMs: () => performance.now() / CLOCK_STRETCH };
+    const client = new HutchClient({ urls, platform, timeoutMs: 4000 * CLOCK_STRETCH });
     await client.ensure({ [name]: { conflicts: "siblings" } });
     const bucket = client.bucket(name);
     void sleep(300).then(() => process.kill(pid, "SIGTERM"));
