@@ -1,14 +1,40 @@
 /**
- * The program of a release, taken out of the repository's history: its source as it was, with the dependencies of this checkout. A copy without that history, as
- * an archive or a shallow clone is, cannot run it.
+ * The program of a release, taken out of the repository's history: its source, with the dependencies of this checkout.
+ * A copy without that history, as an archive or a shallow clone is, cannot run it.
  */
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
+import { THRESHOLD_VARIABLE } from "../../src/cli/console/threshold-factor.ts";
 import { ROOT } from "../harness/pages.ts";
 import type { WhyNot } from "../harness/skips.ts";
 
 /** The releases whose WebAssembly kernels have to be built. Later ones have them in `src`. */
 const BUILDS_KERNELS: readonly string[] = ["97ae4f1", "1f0a7ed", "27fe801"];
+
+/**
+ * 0.14.0 runs in clusters with current nodes, but does not know the variable that stretches the thresholds of a starved
+ * node (`test/harness/timeouts.ts`). Its checkout multiplies these constants, below `src/cluster`, by that variable.
+ */
+const UNSTRETCHED = {
+  commit: "04587a6",
+  constants: [
+    ["membership/pause-guard.ts", "PAUSE_MS"],
+    ["membership/pause-guard.ts", "STALL_MS"],
+    ["peers/health/aside-verdict.ts", "SLOW_MS"],
+    ["interface/admin/cluster-report.ts", "STATUS_TIMEOUT_MS"],
+    ["interface/admin/strain.ts", "ANSWER_TIMEOUT_MS"],
+    ["local/node/bucket-exchange.ts", "SPREAD_TIMEOUT_MS"],
+  ],
+} as const;
 
 export function lackingHistory(commit: string, root = ROOT): WhyNot {
   const { success } = Bun.spawnSync(["git", "-C", root, "cat-file", "-e", `${commit}^{commit}`]);
@@ -44,8 +70,19 @@ async function extract(commit: string, directory: string): Promise<string> {
   if ((await archive.exited) !== 0 || (await exited) !== 0)
     throw new Error(`Cannot check out ${commit}`);
   symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
+  if (commit === UNSTRETCHED.commit) stretchThresholds(directory);
   if (!hasBuildStep) return directory;
   const build = Bun.spawn([process.execPath, "scripts/build-wasm.ts"], { cwd: directory });
   if ((await build.exited) !== 0) throw new Error(`Cannot build the kernels of ${commit}`);
   return directory;
+}
+
+function stretchThresholds(checkout: string): void {
+  for (const [file, name] of UNSTRETCHED.constants) {
+    const path = join(checkout, "src", "cluster", file);
+    const [source, declaration] = [readFileSync(path, "utf8"), `const ${name} = `];
+    if (!source.includes(declaration)) throw new Error(`Cannot find ${name} in ${path}`);
+    const factor = `Number(process.env.${THRESHOLD_VARIABLE} ?? 1)`;
+    writeFileSync(path, source.replace(declaration, `${declaration}${factor} * `));
+  }
 }

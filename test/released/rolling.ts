@@ -142,14 +142,20 @@ class Features {
   }
 
   async #checkListings(bucket: string): Promise<void> {
+    // A page is partial if a replica has waited two seconds for a core.
+    const wholePage = (url: string) =>
+      until(
+        `${url} is whole`,
+        () => ask(url),
+        ({ partial }) => partial === false,
+      );
     const pagesAt = (index: number) =>
       Promise.all(
-        QUERIES.map((query) => ask(`${this.#cluster.url(index)}/v1/kv/${bucket}?${query}`)),
+        QUERIES.map((query) => wholePage(`${this.#cluster.url(index)}/v1/kv/${bucket}?${query}`)),
       );
     const [first, ...others] = await Promise.all(NODES.map(pagesAt));
     expect(first[0].keys.map(({ key }) => key)).toEqual(expect.arrayContaining(LISTED_KEYS));
-    const essence = (pages) =>
-      pages.map(({ keys, partial }) => [keys.map(({ key, value }) => [key, value]), partial]);
+    const essence = (pages) => pages.map(({ keys }) => keys.map(({ key, value }) => [key, value]));
     for (const pages of others) expect(essence(pages)).toEqual(essence(first));
   }
 
