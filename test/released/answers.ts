@@ -2,7 +2,7 @@
  * What a program answers to the requests and the program of a release, as shapes: which members, headers, parameters and metrics there are, and of
  * which kind, not what they say this time. A shape is JSON itself: `{"a":"number","b":["text"]}`; "any" fits all.
  */
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { removalOf } from "../../src/config/removed-settings.ts";
 import { hutchInShell } from "../harness/program.ts";
@@ -195,7 +195,7 @@ export type Printed = { readonly [member: string]: Shape };
 /** What `program.ts` prints, run as the program of somebody who has installed the checkout of the cluster. */
 export async function printedBy(cluster: ReleasedCluster, program: string): Promise<Printed> {
   const { directory, checkout } = cluster;
-  const application = join(directory, "application");
+  const application = mkdtempSync(join(directory, "application-"));
   mkdirSync(join(application, "node_modules"), { recursive: true });
   symlinkSync(checkout, join(application, "node_modules", "hutch"));
   writeFileSync(join(application, "program.ts"), program);

@@ -1,12 +1,13 @@
 /** The client of each release with a current node, and the current client with the node of the previous one. */
 // Needs real time.
 import { expect } from "bun:test";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { HutchClient } from "../../src/client/index.ts";
 import { NodeProcess, withDirectory, withNode } from "../harness/node-process.ts";
 import { checkOut, lackingHistory } from "./program.ts";
-import { PREVIOUS_RELEASE, RELEASES } from "./releases.ts";
+import { COMMITS, PREVIOUS_RELEASE } from "./releases.ts";
 import { ignoredOptions } from "../support/ignored-options.ts";
+import { sliced } from "../support/long-run.ts";
 import { testUnless } from "../harness/skips.ts";
 
 const times = (count: number, call: (index: number) => Promise<unknown>) =>
@@ -44,7 +45,10 @@ async function useOptions(client: HutchClient): Promise<void> {
   await (await bucket.deletePrefix?.("added/"))?.done();
 }
 
-for (const release of RELEASES.map((path) => basename(path)))
+/** The last client that was written before nodes had a rule for the options that a route does not take. */
+const BEFORE_THE_RULE = "1e439ab";
+
+for (const release of sliced(COMMITS, [BEFORE_THE_RULE, PREVIOUS_RELEASE]))
   testUnless(lackingHistory(release))(
     `the client of ${release} works with the current node, and for the previous release the reverse`,
     () =>

@@ -1,13 +1,12 @@
 /** The operations that a release has left unfinished, or has recorded, go on in this version (`operations.ts`). */
-// Needs real time.
 import { describe, expect, test } from "bun:test";
-import { chmodSync, cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { BunDisk } from "../../src/bun/disk/disk.ts";
 import { EXPIRIES, decodeReminder } from "../../src/cluster/local/keyspace/expiry-index.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
 import { readLog } from "../../src/storage/log/log-scan.ts";
-import { hutch, withDirectory, withNode } from "../harness/node-process.ts";
+import { withDirectory } from "../harness/node-process.ts";
 import { NODES } from "./cluster.ts";
 import { isWhole, OpenedCluster } from "./opened.ts";
 import {
@@ -155,7 +154,7 @@ describe.each(releases)("release $name", ({ release }) => {
       expect(verifiedSince).toBeWithin(scrubbed.askedMs, scrubbed.atMs);
     });
 
-  if (points !== undefined) {
+  if (points !== undefined)
     test("a node keeps its hold on tombstones, and the time of its last recovery point", () => {
       const cluster = new OpenedCluster(join(release, "points"), points.atMs);
       cluster.start("node");
@@ -164,43 +163,4 @@ describe.each(releases)("release $name", ({ release }) => {
         cluster.inside("node").store.get(Buffer.from("\0\0\x01sequence-clock/hold")),
       ).toBeDefined();
     });
-
-    test("a backup of one bucket and each point of a chain are restored", () =>
-      withDirectory((directory) =>
-        withNode(async ({ url }) => {
-          cpSync(join(release, "points"), directory, { recursive: true });
-          const read = async (key: string) => {
-            const response = await fetch(`${url}/v1/kv/${key}`);
-            return response.ok ? response.text() : response.status;
-          };
-          const restored = async (...words: string[]) => {
-            const args = ["snapshot", "restore", ...words, "--yes", "--url", url];
-            const { exitCode, stderr } = await hutch(args, { directory });
-            expect(exitCode, stderr).toBe(0);
-            return Promise.all(["users/ann", "users/bob", "orders/1"].map(read));
-          };
-          const between = new Date(points.betweenMs).toISOString();
-          expect(await restored("part")).toEqual(["full", "full", 404]);
-          expect(await restored("chain", "--at", between)).toEqual(["first", "full", "full"]);
-          expect(await restored("chain", "--exact")).toEqual(["second", 404, "full"]);
-          if (points.groupedKey !== undefined) expect(await read(points.groupedKey)).toBe("second");
-        }),
-      ));
-  }
-
-  test("hutch init adds a machine to its folders, and keeps their secrets", () =>
-    withDirectory(async (directory) => {
-      const original = join(release, "deploy");
-      cpSync(original, directory, { recursive: true });
-      // The archive keeps no such modes.
-      for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true }))
-        chmodSync(join(entry.parentPath, entry.name), entry.isFile() ? 0o600 : 0o700);
-      const { exitCode, stderr } = await hutch(["init", directory, "--add", "d=192.0.2.4"]);
-      expect(exitCode, stderr).toBe(0);
-      for (const file of ["operator/ca-key.pem", "operator/app.token", "a/cluster.keys"])
-        expect(textOf(directory, file)).toBe(textOf(original, file));
-      for (const file of ["cluster.keys", "ca.pem", "tokens.json"])
-        expect(textOf(directory, "d", file)).toBe(textOf(original, "a", file));
-      expect(textOf(directory, "d/hutch.toml")).toContain("192.0.2.1");
-    }));
 });

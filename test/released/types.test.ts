@@ -5,12 +5,12 @@
 // Needs real time.
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { withDirectory } from "../harness/node-process.ts";
 import { sliced } from "../support/long-run.ts";
 import { ROOT } from "../harness/pages.ts";
-import { RELEASES } from "./releases.ts";
+import { COMMITS, PREVIOUS_RELEASE, releaseOf } from "./releases.ts";
 
 const BASE_OPTIONS = {
   strict: true,
@@ -63,9 +63,10 @@ async function typeErrorsIn(programs: readonly NamedProgram[], options: object):
   return errors;
 }
 
-const RELEASED_PROGRAMS = RELEASES.map((release) => ({
-  name: basename(release),
-  program: readFileSync(join(release, "program.ts"), "utf8"),
+/** `bun run types` checks the programs of all releases too, with the settings of this project. */
+const RELEASED_PROGRAMS = sliced(COMMITS, [PREVIOUS_RELEASE]).map((name) => ({
+  name,
+  program: readFileSync(join(releaseOf(name), "program.ts"), "utf8"),
 }));
 
 /** A transpiler would leave out the imports of types. */

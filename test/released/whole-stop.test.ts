@@ -10,9 +10,10 @@ import { freePort } from "../harness/free-port.ts";
 import { ROOT } from "../harness/pages.ts";
 import { checkOut, lackingHistory } from "./program.ts";
 import { PREVIOUS_RELEASE } from "./releases.ts";
+import { sliced } from "../support/long-run.ts";
 import { testUnless } from "../harness/skips.ts";
 
-const RELEASES = ["27fe801", "a0f852b", "5e5bf1c"];
+const RELEASES = sliced(["27fe801", "a0f852b", "5e5bf1c"], ["5e5bf1c"]);
 const BOTH_WAYS = /0\.14\.0 first, or stop the whole cluster/;
 const GC_DELAY_MS = 5000;
 const TIMES = { "request-timeout-max": "2s", "hint-ttl": "2s", "drift-max": "500ms" };
