@@ -1,4 +1,4 @@
-/** `hutch sim` as a program: seeds, plans, files, refusals, a terminal, and a planted bug from its discovery to its replay. The documentation's examples are run. */
+/** `hutch sim` as a program: seeds, plans, files, refusals and a terminal. The documentation's examples are run. */
 // Needs real time.
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
@@ -7,16 +7,14 @@ import { buildProgram } from "../../../src/cli/program.ts";
 import { drawPlan } from "../../../src/simulator/draw-plan.ts";
 import { type Fault, readPlan, writePlan } from "../../../src/simulator/plan.ts";
 import { DEFAULT_WORKLOAD } from "../../../src/simulator/workload.ts";
-import type { Finished } from "../../harness/node-process.ts";
 import { hutch, runInTerminal, withDirectory } from "../../harness/node-process.ts";
+import { hutchWith } from "./planted-hutch.ts";
 
 /** Runs take their time on a machine that may be busy. */
 
 const root = join(import.meta.dir, "..", "..", "..");
 const SMALL = ["--nodes", "3", "--clients", "2", "--length", "2s"];
 const CALM = [...SMALL, "--faults", "none", "--changes", "none"];
-/** Enough to meet the planted bug. */
-const MEETING = [...CALM, "--clients", "4", "--seed", "1", "--seeds", "30", "--jobs", "1"];
 
 interface Run {
   readonly type: string;
@@ -29,28 +27,6 @@ const linesOf = (text: string): Run[] =>
     .trimEnd()
     .split("\n")
     .map((line) => JSON.parse(line) as Run);
-
-/** With a bug in the source of the nodes (test/planted). */
-async function hutchWith(
-  bug: string,
-  args: readonly string[],
-  { plant = join(root, "test", "planted", "plant.ts"), cwd = root } = {},
-): Promise<Finished> {
-  const main = join(root, "src", "cli", "main.ts");
-  const child = Bun.spawn([process.execPath, "--preload", plant, main, ...args], {
-    env: { ...process.env, BUN_BE_BUN: "1", NO_COLOR: "1", HUTCH_PLANTED_BUG: bug },
-    cwd,
-    stdin: "ignore",
-    stdout: "pipe",
-    stderr: "pipe",
-  });
-  const [stdout, stderr, exitCode] = await Promise.all([
-    child.stdout.text(),
-    child.stderr.text(),
-    child.exited,
-  ]);
-  return { exitCode, stdout, stderr };
-}
 
 describe("hutch sim", () => {
   test("one seed tells its story and holds; the same seed is the same run in another process", async () => {
@@ -159,29 +135,6 @@ describe("hutch sim", () => {
     for (const line of Bun.stripANSI(picture!).split(/\r?\n/))
       expect(Bun.stringWidth(line)).toBeLessThanOrEqual(50);
     expect([exitCode, after]).toEqual([0, expect.stringContaining("(stopped before its end)")]);
-  });
-});
-
-describe("a planted bug", () => {
-  test("is found, made small, and repeated by the command that is printed", async () => {
-    const bug = "delete-ignores-context";
-    await withDirectory(async (directory) => {
-      const args = ["sim", ...MEETING, "--shrink", "--save", directory];
-      const found = await hutchWith(bug, args);
-      expect([found.exitCode, found.stderr]).toEqual([1, expect.any(String)]);
-      expect(found.stdout).toContain("a smaller plan breaks the same");
-      const [, seed] = /^seed (\d+) is BROKEN$/m.exec(found.stdout)!;
-      const [, command] = /^replay  hutch (sim --plan \S+)$/m.exec(found.stdout)!;
-      const file = join(directory, `seed-${seed}-shrunk.json`);
-      expect(command).toBe(`sim --plan ${file}`);
-      const steps = (path: string): number =>
-        readPlan(readFileSync(path, "utf8")).clients.flatMap((own) => own.steps).length;
-      expect(steps(file)).toBeLessThanOrEqual(steps(join(directory, `seed-${seed}.json`)) / 4);
-
-      const again = await hutchWith(bug, [...command!.split(" "), "--json"]);
-      expect([again.exitCode, linesOf(again.stdout)[0]!.held]).toEqual([1, false]);
-      expect((await hutch(command!.split(" "))).exitCode).toBe(0);
-    });
   });
 });
 

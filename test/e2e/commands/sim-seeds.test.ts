@@ -1,13 +1,20 @@
 /** The few seeds of the simulator that the README's test command runs. */
-// Needs real time.
 import { expect, test } from "bun:test";
-import { hutch, withDirectory } from "../../harness/node-process.ts";
+import { OK_SHARE_MIN } from "../../../src/cli/sim/sim-totals.ts";
+import { drawPlan } from "../../../src/simulator/draw-plan.ts";
+import { runPlan } from "../../../src/simulator/run.ts";
 import { freshSeed } from "../../support/fresh-seeds.ts";
 
-test("three short seeds of hutch sim hold", () =>
-  withDirectory(async (directory) => {
-    const seeds = ["--seed", `${freshSeed()}`, "--seeds", "3", "--jobs", "1"];
-    const short = ["--nodes", "3", "--length", "3s", "--changes", "none"];
-    const { exitCode, stdout } = await hutch(["sim", ...seeds, ...short], { directory });
-    expect([exitCode, stdout]).toEqual([0, expect.stringContaining("broken in 3 runs")]);
-  }));
+const SHORT = { nodes: 3, durationMs: 3000, changes: [] };
+
+test("three short seeds of the simulator hold, and enough of their operations succeed", () => {
+  const first = freshSeed();
+  let [ok, operations] = [0, 0];
+  for (let seed = first; seed < first + 3; seed++) {
+    const { violations, figures } = runPlan(drawPlan(seed, SHORT));
+    expect(violations, `seed ${seed}`).toEqual([]);
+    ok += figures.ok;
+    operations += figures.operations;
+  }
+  expect(ok / operations).toBeGreaterThanOrEqual(OK_SHARE_MIN);
+});
