@@ -1,10 +1,9 @@
 /** What the source promises about itself: who may import whom, which globals are named where, how long things are. */
 import { describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import manifest from "../package.json" with { type: "json" };
-import { PLAIN, buildPlain, isPlainCurrent } from "../scripts/builds/build-plain.ts";
+import { isPlainCurrent } from "../scripts/builds/build-plain.ts";
 import { isUiCurrent } from "../scripts/builds/build-ui.ts";
 import { isWasmCurrent } from "../scripts/builds/build-wasm.ts";
 import { BUGS } from "./planted/bugs.ts";
@@ -31,7 +30,6 @@ import {
   unfinishedComplaints,
   wideLines,
 } from "./support/tidy-rules.ts";
-import { testUnless } from "./harness/skips.ts";
 
 const root = new URL("..", import.meta.url).pathname;
 
@@ -62,15 +60,6 @@ describe("tidy", () => {
     expect(source.length).toBeGreaterThan(50);
     expect(source.flatMap(importsOf).length).toBeGreaterThan(200);
     expect(source.flatMap(functionsOf).length).toBeGreaterThan(500);
-  });
-
-  test("the linter has nothing to say", () => {
-    const lint = [process.execPath, "run", "--silent", "lint", "-f", "unix"];
-    const { exitCode, stdout, stderr } = Bun.spawnSync(lint, {
-      cwd: root,
-      env: { ...process.env, BUN_BE_BUN: "1" },
-    });
-    expect([exitCode, `${stdout}${stderr}`.trim()]).toEqual([0, ""]);
   });
 
   test("every import is one that its folder may make", () => {
@@ -168,79 +157,12 @@ describe("bugs that are planted to see that they are found (test/planted/bugs.ts
       }
     },
   );
-
-  test("name only what is there: a program that fails at once has another bug", () => {
-    const folder = fs.mkdtempSync(join(tmpdir(), "hutch-planted-"));
-    try {
-      for (const bug of BUGS)
-        for (const [path, edits] of editsByFile(bug))
-          fs.writeFileSync(
-            join(folder, `${bug.name}.${basename(path)}`),
-            planted(fs.readFileSync(path, "utf8"), edits),
-          );
-      const config = join(folder, "lint.json");
-      fs.writeFileSync(
-        config,
-        JSON.stringify({
-          globals: {
-            AbortController: "readonly",
-            Blob: "readonly",
-            process: "readonly",
-            ReadableStream: "readonly",
-            Request: "readonly",
-            Response: "readonly",
-            TextDecoder: "readonly",
-            TextEncoder: "readonly",
-            URL: "readonly",
-          },
-        }),
-      );
-      const lint = [
-        "run",
-        "--silent",
-        "oxlint",
-        "-c",
-        config,
-        "-A",
-        "all",
-        "-D",
-        "no-undef",
-        "-f",
-        "unix",
-        folder,
-      ];
-      const { exitCode, stdout } = Bun.spawnSync([process.execPath, ...lint], { cwd: root });
-      expect(stdout.toString()).not.toContain("is not defined");
-      expect(stdout.toString()).not.toContain("No files found");
-      expect(exitCode).toBe(0);
-    } finally {
-      fs.rmSync(folder, { recursive: true });
-    }
-  });
 });
 
 describe("what is built and committed, for those who install from git", () => {
-  const textsIn = (folder: string): Record<string, string> => {
-    const names = [...new Bun.Glob("**/*").scanSync(folder)].sort();
-    return Object.fromEntries(
-      names.map((name) => [name, fs.readFileSync(join(folder, name), "utf8")]),
-    );
-  };
-
   test("is what the sources give now: `bun run build:plain`, `bun run setup`", () => {
     const current = { wasm: isWasmCurrent(), ui: isUiCurrent(), plain: isPlainCurrent() };
     expect(current).toEqual({ wasm: true, ui: true, plain: true });
-  });
-
-  // Another version of the bundler writes other bytes.
-  const { packageManager } = manifest;
-  const otherBundler =
-    packageManager === `bun@${Bun.version}` ? undefined : `needs ${packageManager}`;
-  testUnless(otherBundler)("has the bytes of a new build of the client", async () => {
-    const folder = fs.mkdtempSync(join(tmpdir(), "hutch-plain-"));
-    await buildPlain(folder);
-    expect(textsIn(PLAIN)).toEqual(textsIn(folder));
-    fs.rmSync(folder, { recursive: true });
   });
 
   test("leaves npm nothing to prepare, for which it would install all that is for development", () => {
@@ -256,16 +178,6 @@ describe("what is built and committed, for those who install from git", () => {
       return wanted !== undefined && !Bun.semver.satisfies("20.9.0", wanted);
     };
     expect(Object.keys(manifest.dependencies).filter(isWarnedOf)).toEqual([]);
-  });
-
-  test("is committed with the sources that it is made of", () => {
-    const { stdout } = Bun.spawnSync(["git", "status", "--porcelain"], { cwd: root });
-    const changed = stdout.toString().split("\n").filter(Boolean);
-    const built = changed.filter((line) =>
-      /\.generated\.ts$|scripts\/(built-client|bundled)\//.test(line),
-    );
-    // In the middle of something there are other changed files as well.
-    expect(built.length === changed.length ? built : []).toEqual([]);
   });
 });
 

@@ -21,7 +21,7 @@ const QUICK_SECONDS_MAX = 2.75;
 /** Folders and files below `test`, without their suffix, that are quick whatever their time. */
 export const ALWAYS_QUICK: readonly string[] = [
   // The rules of the source, the stored data of the releases, and the text of the pages.
-  ...["tidy", "tiers", "released/data", "released/kinds"],
+  ...["tidy", "tidy-tools", "tiers", "released/data", "released/kinds"],
   ...["docs/contributing", "docs/page-words", "docs/pages", "docs/reference"],
   ...["e2e/cluster/cluster-demonstration", "e2e/commands/sim-seeds"],
 ];
