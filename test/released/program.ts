@@ -20,21 +20,24 @@ import type { WhyNot } from "../harness/skips.ts";
 /** The releases whose WebAssembly kernels have to be built. Later ones have them in `src`. */
 const BUILDS_KERNELS: readonly string[] = ["97ae4f1", "1f0a7ed", "27fe801"];
 
+type Constant = readonly [file: string, name: string];
+
+const THRESHOLDS: readonly Constant[] = [
+  ["membership/pause-guard.ts", "PAUSE_MS"],
+  ["peers/health/aside-verdict.ts", "SLOW_MS"],
+  ["interface/admin/cluster-report.ts", "STATUS_TIMEOUT_MS"],
+  ["interface/admin/strain.ts", "ANSWER_TIMEOUT_MS"],
+  ["local/node/bucket-exchange.ts", "SPREAD_TIMEOUT_MS"],
+];
+
 /**
- * 0.14.0 runs in clusters with current nodes, but does not know the variable that stretches the thresholds of a starved
- * node (`test/harness/timeouts.ts`). Its checkout multiplies these constants, below `src/cluster`, by that variable.
+ * 0.13.0 and 0.14.0 form clusters in CI, but do not know the variable that stretches the thresholds of a starved node
+ * (`test/harness/timeouts.ts`). Their checkouts multiply these constants, below `src/cluster`, by that variable.
  */
-const UNSTRETCHED = {
-  commit: "04587a6",
-  constants: [
-    ["membership/pause-guard.ts", "PAUSE_MS"],
-    ["membership/pause-guard.ts", "STALL_MS"],
-    ["peers/health/aside-verdict.ts", "SLOW_MS"],
-    ["interface/admin/cluster-report.ts", "STATUS_TIMEOUT_MS"],
-    ["interface/admin/strain.ts", "ANSWER_TIMEOUT_MS"],
-    ["local/node/bucket-exchange.ts", "SPREAD_TIMEOUT_MS"],
-  ],
-} as const;
+const STRETCHED: Readonly<Record<string, readonly Constant[]>> = {
+  "5e5bf1c": THRESHOLDS,
+  "04587a6": [...THRESHOLDS, ["membership/pause-guard.ts", "STALL_MS"]],
+};
 
 export function lackingHistory(commit: string, root = ROOT): WhyNot {
   const { success } = Bun.spawnSync(["git", "-C", root, "cat-file", "-e", `${commit}^{commit}`]);
@@ -70,15 +73,15 @@ async function extract(commit: string, directory: string): Promise<string> {
   if ((await archive.exited) !== 0 || (await exited) !== 0)
     throw new Error(`Cannot check out ${commit}`);
   symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
-  if (commit === UNSTRETCHED.commit) stretchThresholds(directory);
+  stretch(directory, STRETCHED[commit] ?? []);
   if (!hasBuildStep) return directory;
   const build = Bun.spawn([process.execPath, "scripts/build-wasm.ts"], { cwd: directory });
   if ((await build.exited) !== 0) throw new Error(`Cannot build the kernels of ${commit}`);
   return directory;
 }
 
-function stretchThresholds(checkout: string): void {
-  for (const [file, name] of UNSTRETCHED.constants) {
+function stretch(checkout: string, constants: readonly Constant[]): void {
+  for (const [file, name] of constants) {
     const path = join(checkout, "src", "cluster", file);
     const [source, declaration] = [readFileSync(path, "utf8"), `const ${name} = `];
     if (!source.includes(declaration)) throw new Error(`Cannot find ${name} in ${path}`);

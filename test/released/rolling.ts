@@ -80,9 +80,12 @@ async function securityIn(directory: string) {
 }
 
 async function run(checkout: string, url: string, command: string, exitCodes = [0]) {
-  const { exitCode, stdout, stderr } = await hutch([...command.split(" "), "--url", url], {
-    checkout,
-  });
+  // `hutch status` waits only three seconds, for which a node may get no core.
+  const { exitCode, stdout, stderr } = await until(
+    `${url} responds to ${command} in time`,
+    () => hutch([...command.split(" "), "--url", url], { checkout }),
+    (finished) => !finished.stderr.includes("The operation timed out"),
+  );
   expect(exitCodes, `${command}: ${stdout}${stderr}`).toContain(exitCode);
   return stdout;
 }
@@ -206,11 +209,9 @@ async function checkLink(urls: readonly string[], key: string): Promise<void> {
 async function checkCommands(programs: readonly string[], urls: readonly string[]): Promise<void> {
   for (const program of programs)
     for (const url of urls) {
-      const [buckets, status, doctor] = await Promise.all([
-        run(program, url, "buckets"),
-        run(program, url, "status"),
-        run(program, url, "doctor --json", [0, 1]),
-      ]);
+      const buckets = await run(program, url, "buckets");
+      const status = await run(program, url, "status");
+      const doctor = await run(program, url, "doctor --json", [0, 1]);
       for (const name of Object.keys(BUCKETS)) expect(buckets).toContain(name);
       expect(status).toContain("3 up, 0 suspect, 0 down");
       expect(doctor).not.toMatch(/node-down|node-not-checked/);

@@ -15,6 +15,8 @@ import { testUnless } from "../harness/skips.ts";
 
 const RELEASES = sliced(["27fe801", "a0f852b", "5e5bf1c"], ["5e5bf1c"]);
 const BOTH_WAYS = /0\.14\.0 first, or stop the whole cluster/;
+/** An old node starts from its source, which takes long on a busy machine. */
+const START_MS_MAX = 120_000;
 const GC_DELAY_MS = 5000;
 const TIMES = { "request-timeout-max": "2s", "hint-ttl": "2s", "drift-max": "500ms" };
 const ARGS = [
@@ -135,6 +137,8 @@ for (const release of RELEASES) {
       await upgradeSurvivors(cluster, programs);
       // The old node gets no link, so it may never become ready.
       const starting = Promise.allSettled([cluster.restart(DOWN)]);
+      const isListening = () => fetch(`${cluster.url(DOWN)}/healthz`).then(Boolean, () => false);
+      await until("the old node listens", isListening, Boolean, START_MS_MAX);
       await untilSeen(cluster, SURVIVORS, DOWN, ["up", "syncing"]);
       const doctor = async () =>
         (await hutch(["doctor", "--json", "--url", cluster.url(0)])).stdout;
