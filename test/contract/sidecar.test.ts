@@ -1,4 +1,5 @@
 /** The tests of the REST contract once more, through `hutch sidecar`. `target.ts` says what differs. */
+// Needs real time.
 import { afterAll, describe } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** Options that a route does not take, case by case. `test/http/every-option.test.ts` walks all routes. */
+// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { BATCH_TYPE, decodeGroup, encodeGroup } from "../../src/base/encoding/batch-groups.ts";
 import { ROUTES } from "../../src/http/routes.ts";

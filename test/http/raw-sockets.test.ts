@@ -3,6 +3,7 @@
  * beneath answers itself has no body of ours; it must still be refused, and nothing may be written. Each test also runs
  * through a sidecar.
  */
+// Needs real time.
 import { afterAll, beforeAll, expect } from "bun:test";
 import { connect } from "node:net";
 import { Metrics } from "../../src/base/telemetry/metrics.ts";

@@ -1,4 +1,5 @@
 /** Batches of HTTP requests: each item is treated as a request of its own. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { BATCH_TYPE, decodeGroup, encodeGroup } from "../../src/base/encoding/batch-groups.ts";

@@ -1,3 +1,4 @@
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { EventSource } from "eventsource";
 import { EventSource as EventSource3 } from "eventsource-3";

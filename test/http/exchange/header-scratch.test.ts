@@ -1,3 +1,4 @@
+// Needs real time.
 import { expect, test } from "bun:test";
 import type { HeaderBlock } from "../../../src/http/exchange/answers.ts";
 import { HeaderScratch } from "../../../src/http/exchange/header-scratch.ts";

@@ -1,4 +1,5 @@
 /** Answers that go on and on, and clients that do not wait for their end. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { silentLogger } from "../../../src/ports/logger.ts";
 import { fixture } from "../fixture.ts";

@@ -1,4 +1,5 @@
 /** Tokens, roles, places, rates, and what is written about them. */
+// Needs real time.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createHash } from "node:crypto";
 import { describe, expect, spyOn, test } from "bun:test";
