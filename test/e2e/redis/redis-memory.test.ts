@@ -15,13 +15,10 @@ import { NodeProcess, withNode } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { GREEDY_SCRIPTS } from "../../harness/inputs/heavy-scripts.ts";
 import { lackingProc, testUnless } from "../../harness/skips.ts";
-import { sliced } from "../../support/long-run.ts";
 
 const KEY_COUNT = 80;
 const SET_COUNT = 20;
 const LIMIT_KIB = 512 * 1024;
-/** In the normal run, these come from one connection, and SUNION, EVAL and MGET stand for them in a crowd. */
-const UNCROWDED = sliced([], ["SUNIONSTORE", "EVAL_RO", "MULTI of GETs"]);
 
 testUnless(lackingProc())(
   "no heavy input takes a node above its memory limit, and a refused one stores nothing",
@@ -40,7 +37,6 @@ testUnless(lackingProc())(
       for (const { name, connections, commands, outcome } of heavyInputs(KEY_COUNT)) {
         // These take the time of the whole test.
         if (outcome === "either" || (connections > 1 && name.includes("SETs"))) continue;
-        if (connections > 1 && UNCROWDED.some((each) => name.startsWith(each))) continue;
         const heard = Array.from({ length: connections }, () => errorsOf(port, commands));
         for (const errors of await Promise.all(heard))
           expect([name, errors.length > 0]).toEqual([name, outcome === "refused"]);
