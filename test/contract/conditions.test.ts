@@ -1,4 +1,5 @@
 /** If-Match, If-None-Match and Idempotency-Key, as the contract has them. */
+// Needs real time.
 
 import { describe, expect, test } from "bun:test";
 import { type Answer, contextOf, contractNode, etagOf, expectProblem } from "./client.ts";

@@ -1,4 +1,5 @@
 /** A 412 describes the stored value, whichever check has refused the request and on whichever node. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 

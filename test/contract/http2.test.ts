@@ -1,4 +1,5 @@
 /** The tests of the REST contract once more, over HTTP/2: at a node, and through a sidecar. */
+// Needs real time.
 import { afterAll, describe } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

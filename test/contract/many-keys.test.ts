@@ -1,4 +1,5 @@
 /** Section 3 of the contract: listing, batch, export and import, on one node. */
+// Needs real time.
 
 import { beforeAll, describe, expect, test } from "bun:test";
 import { type Answer, contextOf, contractNode, etagOf, expectProblem } from "./client.ts";

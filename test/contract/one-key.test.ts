@@ -1,4 +1,5 @@
 /** Sections 1 and 2 of the contract: one key, its headers and their query twins, on one node. */
+// Needs real time.
 
 import { describe, expect, test } from "bun:test";
 import { contextOf, contractNode, etagOf, expectProblem } from "./client.ts";

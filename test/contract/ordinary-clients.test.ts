@@ -1,4 +1,5 @@
 /** What a plain HTTP library sends by default, or copies from a response, works. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { contractNode } from "./client.ts";
 

@@ -1,4 +1,5 @@
 /** Values that merge by themselves, over HTTP: `PATCH`, and `patch` in batches and imports. */
+// Needs real time.
 import { beforeAll, describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { type Answer, contextOf, contractNode, expectProblem } from "./client.ts";

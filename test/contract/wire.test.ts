@@ -1,4 +1,5 @@
 /** Section 5 and the rows on HTTP itself: routes, methods, framing, limits; and that a refused request writes nothing. */
+// Needs real time.
 
 import { describe, expect, test } from "bun:test";
 import { contractNode, expectProblem, statusesOf } from "./client.ts";

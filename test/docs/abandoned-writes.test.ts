@@ -2,6 +2,7 @@
  * A client gives up a write to a paused node, and writes again at another one. Each proxy of ops/proxies has to pass the
  * close on, or the node would run that write when it wakes up.
  */
+// Needs real time.
 import { afterAll, beforeAll, expect } from "bun:test";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

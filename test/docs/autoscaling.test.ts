@@ -1,4 +1,5 @@
 /** docs/reference/autoscaling.md: its commands in their order. */
+// Needs real time.
 import { expect } from "bun:test";
 import { SPAN_COUNT } from "../../src/cluster/membership/scale/adviser.ts";
 import { withDirectory } from "../harness/node-process.ts";

@@ -1,4 +1,5 @@
 /** docs/backup.md: its commands in their order, against a real S3 server. */
+// Needs real time.
 import { expect } from "bun:test";
 import { S3Server, WHY_NO_S3 } from "../harness/s3-server.ts";
 import { testUnless } from "../harness/skips.ts";

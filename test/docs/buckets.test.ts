@@ -1,4 +1,5 @@
 /** docs/buckets.md on a cluster of three: its commands in their order, with `jq` and a film of some MB. */
+// Needs real time.
 import { expect } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

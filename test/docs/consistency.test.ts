@@ -1,4 +1,5 @@
 /** docs/consistency.md on a cluster of three: its commands in their order, and its programs. */
+// Needs real time.
 import { expect } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

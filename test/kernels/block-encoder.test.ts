@@ -89,7 +89,7 @@ test.each(GOLDEN_TABLES)(
   (blockBytes, fileBytes, checksum) => {
     const entries = randomEntries(new Prng("golden"), { count: 5000, valueBytesMax: 600 });
     entries[100] = { ...put("", 1, "v".repeat(2 * MIB)), key: entries[100]!.key };
-    expect(writeTable(new SimDisk(), 1, entries, { blockBytes })).toMatchObject({
+    expect(writeTable(new SimDisk(), 1, entries, { blockBytes, version: 2 })).toMatchObject({
       fileBytes,
       checksum,
     });

@@ -1,4 +1,5 @@
 /** The network of a nemesis run breaks in the way that it is told to: a nemesis that does not bite proves nothing. */
+// Needs real time.
 import { expect } from "bun:test";
 import { join } from "node:path";
 import { testUnless } from "../harness/skips.ts";

@@ -1,4 +1,5 @@
 /** A run that was killed in the middle leaves nothing for longer than until somebody looks. */
+// Needs real time.
 import { afterEach, expect, test } from "bun:test";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 /** The files for Docker and systemd, as far as they can be checked without either: what they say of hutch is held against hutch. */
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 /** The data directory of a node that has the variables of the image, under its own command and under another. */
+// Needs real time.
 import { expect, test } from "bun:test";
 import { instructions } from "../../scripts/drills/image/dockerfile.ts";
 import { freePort } from "../harness/free-port.ts";

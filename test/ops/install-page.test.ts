@@ -2,6 +2,7 @@
  * The commands of docs/reference/installation.md and ops/kubernetes/README.md, in their order. hutch is the real one; what would change the machine or needs an engine (sudo, docker, kubectl), and
  * what has an end-to-end test of its own (bun, npm, npx, the executable), only notes how it was called.
  */
+// Needs real time.
 import { beforeAll, describe, expect, test } from "bun:test";
 import {
   chmodSync,

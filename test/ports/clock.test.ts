@@ -1,3 +1,4 @@
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { BunClock } from "../../src/bun/clock/clock.ts";
 import type { Clock } from "../../src/ports/clock.ts";

@@ -1,4 +1,5 @@
 /** What only real sockets do to datagrams. */
+// Needs real time.
 import { afterAll, describe, expect, test } from "bun:test";
 import * as dgram from "node:dgram";
 import type { BoundPeerPorts } from "../../src/bun/transport/transport.ts";

@@ -1,3 +1,4 @@
+// Needs real time.
 import { afterAll, describe } from "bun:test";
 import { bunPeers } from "./bun-peers.ts";
 import { datagramsSuite } from "./datagrams.suite.ts";

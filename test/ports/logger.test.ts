@@ -1,3 +1,4 @@
+// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { createBunLogger, type BunLoggerOptions } from "../../src/bun/logger/logger.ts";
 import type { Logger } from "../../src/ports/logger.ts";

@@ -1,4 +1,5 @@
 /** What a hostile or broken HTTP/2 client may send for ever. */
+// Needs real time.
 import { afterAll, describe, expect, test } from "bun:test";
 import * as net from "node:net";
 import { bunPeers } from "./bun-peers.ts";

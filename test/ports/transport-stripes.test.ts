@@ -1,4 +1,5 @@
 /** Striping of a link over several HTTP/2 streams, on real sockets. */
+// Needs real time.
 import { afterAll, describe, expect, test } from "bun:test";
 import { randomBytes as nodeRandomBytes } from "node:crypto";
 import { once } from "node:events";

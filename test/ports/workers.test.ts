@@ -1,3 +1,4 @@
+// Needs real time.
 import { afterAll, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import * as os from "node:os";

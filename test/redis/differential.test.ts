@@ -2,6 +2,7 @@
  * The same seeded commands, pipelines, transactions and scripts go to a real redis-server and to the port of three
  * simulated nodes, in both protocols. Every reply must be the same, with its RESP types.
  */
+// Needs real time.
 import { afterAll, expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";

@@ -202,7 +202,7 @@ test("so many commands of a client are under way at once, and fewer where they a
   await ask(1);
   expect(begun.length).toBe(1024);
   writing.resolve();
-  while (begun.length < 3000) await Bun.sleep(1);
+  while (begun.length < 3000) await Bun.sleep(0);
   const later = Promise.withResolvers();
   client.store.write = (_, key) => (begun.push(byteText(key)), later.promise);
   await ask(10_000);
