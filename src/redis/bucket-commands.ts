@@ -42,7 +42,7 @@ import { CommandError, CrossSlot, Failure, OK, REPLY_BYTES_MAX, type Reply } fro
 import { type Entry, Room, WritesElsewhere } from "./limits/room.ts";
 import { Attendance } from "./attendance.ts";
 import type { Stalls } from "./connection/stall-watch.ts";
-import { type Found, type Take, limitedTo, readInto } from "./read-keys.ts";
+import { type Found, type Take, limitedTo, collectInto } from "./read-keys.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
 import type { Scripts } from "./scripts.ts";
 import { type StoredEntry, entryOf, visibleOf } from "./values/stored-entry.ts";
@@ -529,7 +529,7 @@ export class BucketCommands {
         const rest = [...new Set(keys.slice(at))].filter((later) => !found.has(later));
         const read = (later: string): Taken | undefined | Promise<Taken | undefined> =>
           later === key ? taken : this.#read(later, take, stop);
-        return readInto(found, rest, read).finally(() => (stop.isOver = true));
+        return collectInto(found, rest, read).finally(() => (stop.isOver = true));
       }
       found.set(key, taken);
     }

@@ -15,7 +15,7 @@ export interface Take<Taken> {
 
 export type Found<Taken> = Map<string, Taken | undefined>;
 
-export async function readInto<Taken>(
+export async function collectInto<Taken>(
   found: Found<Taken>,
   keys: readonly string[],
   read: (key: string) => Taken | undefined | Promise<Taken | undefined>,

@@ -1,3 +1,4 @@
+// Needs real time.
 import { test } from "bun:test";
 import { CROWD_SCENES } from "./crowd.scenes.ts";
 
