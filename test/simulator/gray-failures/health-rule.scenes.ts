@@ -13,7 +13,7 @@ import {
 } from "../../../src/cluster/peers/health/link-delay.ts";
 import { ScriptedCluster } from "../../support/scripted-cluster.ts";
 import { holdLease } from "../../support/scripted-health.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const INCR = ["/redis/demo", { method: "POST", body: `["INCR","k"]` }];
 const away = (ms: number) => ({ distanceMs: ms, tailMs: ms });
@@ -201,11 +201,6 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
   },
 };
 
-export function runHealthRules(): string {
-  for (const scene of Object.values(HEALTH_RULE_SCENES)) scene();
-  return "";
-}
-
 export const NAMED_SCENES: Scenes = {
-  "health rules": () => runHealthRules(),
+  "health rules": scenariosOf(Object.entries(HEALTH_RULE_SCENES)),
 };

@@ -3,7 +3,7 @@ import { deepStrictEqual as same, ok } from "node:assert";
 import { checkNoFailures } from "../../../src/checkers/usual-service.ts";
 import { NEAR, SickCluster, disturb } from "../../support/sick-cluster.ts";
 import { NOTICE_MS } from "./sick-node.scenes.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 /** Its links are open, and none is in use. `asked` has the time of each request for a lease, by its sender. */
 function idleCluster() {
@@ -112,11 +112,6 @@ export const IDLE_FAULT_SCENES: Record<string, () => void> = {
   },
 };
 
-export function runIdleFaults(): string {
-  for (const scene of Object.values(IDLE_FAULT_SCENES)) scene();
-  return "";
-}
-
 export const NAMED_SCENES: Scenes = {
-  "idle faults": () => runIdleFaults(),
+  "idle faults": scenariosOf(Object.entries(IDLE_FAULT_SCENES)),
 };

@@ -6,7 +6,7 @@ import { groupOf } from "../../../src/causality/timeline.ts";
 import { ScriptedCluster, type ScriptedNode } from "../../support/scripted-cluster.ts";
 import { breakLink, holdLease } from "../../support/scripted-health.ts";
 import { NETWORK_FAULTS, SickCluster } from "../../support/sick-cluster.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const PATH = "/v1/kv/demo/k";
 
@@ -168,11 +168,4 @@ export const RELAY_SCENES: Record<string, () => void> = {
   },
 };
 
-export function runRelayScenes(): string {
-  for (const scene of Object.values(RELAY_SCENES)) scene();
-  return "";
-}
-
-export const NAMED_SCENES: Scenes = {
-  relays: () => runRelayScenes(),
-};
+export const NAMED_SCENES: Scenes = { relays: scenariosOf(Object.entries(RELAY_SCENES)) };

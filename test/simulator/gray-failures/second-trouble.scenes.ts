@@ -6,7 +6,7 @@ import { FloorExchange } from "../../../src/cluster/local/node/floor-exchange.ts
 import { ScriptedCluster } from "../../support/scripted-cluster.ts";
 import { holdLease } from "../../support/scripted-health.ts";
 import { NETWORK_FAULTS, SickCluster, disturb } from "../../support/sick-cluster.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 /** After this time, the members count as steady. */
 const STEADY_MS = 6000;
@@ -136,11 +136,6 @@ export const SECOND_TROUBLE_SCENES: Record<string, () => void> = {
   },
 };
 
-export function runSecondTroubles(): string {
-  for (const scene of Object.values(SECOND_TROUBLE_SCENES)) scene();
-  return "";
-}
-
 export const NAMED_SCENES: Scenes = {
-  "second troubles": () => runSecondTroubles(),
+  "second troubles": scenariosOf(Object.entries(SECOND_TROUBLE_SCENES)),
 };

@@ -4,7 +4,7 @@ import { checkNoFailures, p99Of } from "../../../src/checkers/usual-service.ts";
 import { ASKED_MAX } from "../../../src/cluster/membership/slow-nodes.ts";
 import { NEAR, NETWORK_FAULTS, SickCluster, disturb } from "../../support/sick-cluster.ts";
 import { NOTICE_MS } from "./sick-node.scenes.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const FAR_MS = 70;
 
@@ -272,11 +272,6 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
   },
 };
 
-export function runSickNodeScenes(seed: number): string {
-  for (const scene of Object.values(SICK_NODE_SCENES)) scene(seed);
-  return "";
-}
-
 export const NAMED_SCENES: Scenes = {
-  "sick node scenes": (seed) => runSickNodeScenes(seed),
+  "sick node scenes": scenariosOf(Object.entries(SICK_NODE_SCENES)),
 };

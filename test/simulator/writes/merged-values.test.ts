@@ -2,8 +2,11 @@
 import { expect, test } from "bun:test";
 import { MergingRun } from "./merging.scenes.ts";
 
-test("carts that many fill while nodes die and are cut off have what they should have", () => {
-  const run = new MergingRun(1);
-  expect(run.run()).toBe("");
-  expect(run.clients.known).toBeGreaterThan(300);
-});
+test.each([1, 3])(
+  "carts that many fill while nodes die and are cut off have what they should have (seed %d)",
+  (seed) => {
+    const run = new MergingRun(seed);
+    expect(run.run()).toBe("");
+    expect(run.clients.known).toBeGreaterThan(300);
+  },
+);

@@ -6,7 +6,7 @@ import { freshSeed } from "../../../support/fresh-seeds.ts";
 import { HOUR_MS, Q } from "../../../support/scripted-cluster.ts";
 import { linesOf, runSummaries, scanChanges, scanLeaves } from "./summary.scenes.ts";
 
-test.each([1, freshSeed()])("scans by summaries find what whole scans find, seed %d", (seed) => {
+test.each([1, 2, freshSeed()])("scans by summaries find what whole scans find, seed %d", (seed) => {
   expect(runSummaries(seed)).toBe("");
 });
 

@@ -1,4 +1,5 @@
 /** The age of each size, and the wait of `hutch buckets` for fresh ones, on whole nodes in virtual time. */
+// Needs real time.
 import { expect, spyOn, test } from "bun:test";
 import type { BucketSize } from "../../../../src/administration/reports.ts";
 import { DecodeError } from "../../../../src/base/encoding/byte-reader.ts";

@@ -15,6 +15,10 @@ test.each([0, 1, 2, 3, 4, 5, 6, 8, ...freshSeeds(sliced(2, 1))])(
   },
 );
 
+test("each reader ends with the state of every key while a node leaves", () => {
+  expect(runWatches(1, "leave")).toBe("");
+});
+
 test("a bucket without the property gets no new event, and a cache refuses it", () => {
   const cluster = new SimCluster("no expiry events", { nodes: 1 }).form();
   const reader = new Reader(cluster);
