@@ -7,3 +7,6 @@ const seed = freshSeeds(1)[0]!;
 
 for (const [name, run] of Object.entries(TIMEOUT_SCENARIOS))
   test(`${name}: seed ${seed}`, () => expect(run(seed)).toBe(""));
+
+const OVERFLOW = "a replica whose backlog overflows catches up without leaving service";
+test(`${OVERFLOW}: seed 1`, () => expect(TIMEOUT_SCENARIOS[OVERFLOW](1)).toBe(""));

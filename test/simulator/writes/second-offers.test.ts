@@ -7,3 +7,6 @@ const seed = freshSeeds(1)[0]!;
 
 for (const [name, run] of Object.entries(SECOND_OFFER_SCENARIOS))
   test(`${name}: seed ${seed}`, () => expect(run(seed)).toBe(""));
+
+const RESENT = "both versions of a resent first attempt go with a delete";
+test(`${RESENT}: seed 1`, () => expect(SECOND_OFFER_SCENARIOS[RESENT](1)).toBe(""));
