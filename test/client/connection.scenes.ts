@@ -8,6 +8,8 @@ import { type Answer, FakeWorld, cut, reply } from "./fake-world.ts";
 import type { Scenes } from "../planted/scenes.ts";
 
 const [A, B] = ["http://127.0.0.1:1", "http://127.0.0.1:2"];
+/** Without one, calls share no request and no result until a node says that it has no tokens. */
+const TOKEN = "token";
 const ok = (): Response => reply(200, "1", { "X-Batch": "1" });
 const ofProxy = (status: number): Response => new Response("<html>", { status });
 const retryOf = (call: Promise<unknown>) =>
@@ -57,7 +59,7 @@ export const CONNECTION_SCENES: Readonly<Record<string, () => Promise<void>>> = 
       let hasBatch = false;
       const fetch: Send = async (url) =>
         url.endsWith("/batch") ? ((hasBatch = true), ofProxy(404)) : ok();
-      const bucket = new HutchClient({ urls: [A], fetch, coalesce }).bucket("b");
+      const bucket = new HutchClient({ urls: [A], token: TOKEN, fetch, coalesce }).bucket("b");
       await bucket.get("k");
       await times(40, (key) => bucket.get(key));
       assert.equal(hasBatch, coalesce === true);
@@ -211,7 +213,7 @@ export const CONNECTION_SCENES: Readonly<Record<string, () => Promise<void>>> = 
         return reply(200, "1", { "X-Age": "0ms" });
       };
       await inRender(settings, send, async () => {
-        const bucket = new HutchClient({ urls: [A] }).bucket("b");
+        const bucket = new HutchClient({ urls: [A], token: TOKEN }).bucket("b");
         for (let count = 0; count < 2; count++) await bucket.get("k", { maxStalenessMs: 60_000 });
       });
       assert.equal(seen.size, seenCount);

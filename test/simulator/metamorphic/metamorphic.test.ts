@@ -8,8 +8,6 @@ import { metamorphicRun } from "./run.ts";
 import { PLAIN, type Subject, type Variant, VARIANTS } from "./subjects.ts";
 
 const SEEDS = Math.max(1, Math.round(Number(process.env["HUTCH_SEEDS"] ?? 15) / 15));
-/** Of one seed, on a machine that is busy. */
-const TIMEOUT_MS = 600_000;
 const FIRST = freshSeed();
 
 describe("metamorphic", () => {
@@ -19,7 +17,6 @@ describe("metamorphic", () => {
       const { lines } = metamorphicRun(seed, VARIANTS);
       expect(lines).toBeGreaterThan(100 * VARIANTS.length);
     },
-    TIMEOUT_MS,
   );
 
   test("variants have names of their own", () => {
@@ -84,15 +81,11 @@ describe("the comparison bites", () => {
         return isList ? { ...answer, text: answer.text.replace(/,\{"key":.*\}\]/, "]") } : answer;
       },
     ],
-  ])(
-    "on %s",
-    (_, alter) => {
-      // Not every seed has the steps that show it.
-      const complaints = [1, 2, 3].map((seed) => complaintOn(seed, planted(alter)));
-      expect(complaints.join()).toContain('"planted" shows something else');
-    },
-    TIMEOUT_MS,
-  );
+  ])("on %s", (_, alter) => {
+    // Not every seed has the steps that show it.
+    const complaints = [1, 2, 3].map((seed) => complaintOn(seed, planted(alter)));
+    expect(complaints.join()).toContain('"planted" shows something else');
+  });
 });
 
 function complaintOn(seed: number, variant: Variant): string {
