@@ -22,6 +22,16 @@ const ofScenes = (name: string, what: string, ...edits: Edit[]): PlantedBug => (
   foundBy: "scans",
 });
 
+const ofTest =
+  (file: string, scenario: string): typeof ofScenes =>
+  (...parts) => ({
+    ...ofScenes(...parts),
+    foundBy: `cluster/whole-buckets/listing/${file}.test.ts`,
+    scenario,
+  });
+const ofJoinedPages = ofTest("joined-pages", "each page equals the plain join of the replicas");
+const ofGroupedPages = ofTest("groups", "every range gives the pages of an ordinary bucket");
+
 export const SCAN_BUGS: readonly PlantedBug[] = [
   {
     name: "prefix-filter-misses-group",
@@ -64,17 +74,17 @@ export const SCAN_BUGS: readonly PlantedBug[] = [
     "A replica that is being rebuilt lists its keys.",
     edit("filled-partitions", "!view.isServing(view.self)", "false"),
   ),
-  ofScenes(
+  ofJoinedPages(
     "page-trusts-one-source",
     "A replica that has missed a delete brings the key back.",
     edit("cluster-scan", "sent.length < this.quorum", "false"),
   ),
-  ofScenes(
+  ofJoinedPages(
     "page-trusts-first-summary",
     "A page shows the ETag of a stale replica.",
     edit("cluster-scan", "other === one || equalBytes(other, one)", "other.length > 0"),
   ),
-  ofScenes(
+  ofJoinedPages(
     "dead-sibling-hides-key",
     "A replica leaves out a key of which one version is dead.",
     edit("live-scan", "record.every(", "record.some("),
@@ -109,7 +119,7 @@ export const SCAN_BUGS: readonly PlantedBug[] = [
     "Any number of large pages grow at once.",
     edit("listing", "!memory.tryTake(LARGE_PAGE_BYTES - heldBytes)", "false"),
   ),
-  ofScenes(
+  ofGroupedPages(
     "range-taken-for-one-group",
     "A range that leaves its first group is read from one partition.",
     {

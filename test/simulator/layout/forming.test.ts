@@ -1,7 +1,13 @@
 import { test } from "bun:test";
-import { SCENARIOS, eachNodeFirst, oneCommonSeed, oneListOfSeeds } from "./forming.scenes.ts";
+import {
+  SCENARIOS,
+  eachNodeFirst,
+  emptyFirstSeedAmongStartingMembers,
+  oneCommonSeed,
+  oneListOfSeeds,
+} from "./forming.scenes.ts";
 
-const DRAWING = [oneListOfSeeds, eachNodeFirst, oneCommonSeed];
+const DRAWING = [oneListOfSeeds, eachNodeFirst, oneCommonSeed, emptyFirstSeedAmongStartingMembers];
 
 for (const scenario of SCENARIOS)
   test(`forming: ${scenario.name}`, () => {

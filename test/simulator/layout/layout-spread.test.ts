@@ -17,3 +17,7 @@ test("a join costs each of 20 nodes no more than each of 10", () => {
 test("ten nodes join in one version and one vote, and changes outlive failures", () => {
   expect(runSpread(1, 10)).toBe("");
 });
+
+test("two nodes join in one version and one vote, and changes outlive failures", () => {
+  expect(runSpread(1)).toBe("");
+});

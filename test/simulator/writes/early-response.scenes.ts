@@ -97,8 +97,11 @@ export const EARLY_RESPONSE_SCENES: Record<string, () => void> = {
     same([ask(put()).status, early.count], [504, 0]);
   },
   "a session's write at ONE is read, although the forwarder and the coordinator agree"() {
-    const { cluster, third, ask } = apart();
+    const { cluster, coordinator, forwarder, third, ask } = apart();
     const context = ask(put({ "X-Consistency": "ALL" })).headers.get("X-Causal-Context");
+    // The third replica coordinates the session's write itself.
+    for (const { id } of [coordinator, forwarder])
+      third.local.cluster.aside.set(id, { untilMs: Infinity });
     cluster.intercept = ({ from, request }) =>
       from === third && request.kind === "merge" ? "lost" : undefined;
     const headers = { "X-Causal-Context": context, "X-Consistency": "ONE", "X-Session": "new" };
@@ -134,7 +137,8 @@ export const EARLY_RESPONSE_SCENES: Record<string, () => void> = {
     forwarder.disk.faults.syncDelayMs = { min: 100, max: 100 };
     ask(put(), coordinator);
     cluster.pass(10);
-    same([ask(CREATE).status, cluster.countSent("read") > 0], [412, true]);
+    const readCount = cluster.countSent("read");
+    same([ask(CREATE).status, cluster.countSent("read") > readCount], [412, true]);
   },
   "a command that is delayed on its way has the time of the forwarder's read"() {
     const { cluster, sim, coordinator, forwarder, ask } = apart();
