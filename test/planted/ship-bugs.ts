@@ -156,13 +156,17 @@ const IN_RANGES: readonly PlantedBug[] = [
     "tables.findLastIndex(",
     "tables.findIndex(",
   ),
-  inRanges(
-    "drop-newest-flush-first",
-    "A drop begins level 0 at its newest table.",
-    DROP,
-    "level === 0 ? -1 : 0",
-    "0",
-  ),
+  {
+    ...inRanges(
+      "drop-newest-flush-first",
+      "A drop begins level 0 at its newest table.",
+      DROP,
+      "level === 0 ? -1 : 0",
+      "0",
+    ),
+    foundBy: "storage/compaction/range-drop.test.ts",
+    scenario: "a drop takes the oldest table first",
+  },
   inRanges(
     "drop-trusts-compaction",
     "The output of any compaction counts as free of the dropped ranges.",

@@ -73,7 +73,7 @@ test("Ingestion.begin() refuses an overlapping range, and more tables than its m
   expect(begin(100)).toBeDefined();
 });
 
-test.each([freshSeed(), freshSeed() + 1])(
+test.each([1, freshSeed(), freshSeed() + 1])(
   "ingestion beside writes, compactions, snapshots, a full disk and crashes (seed %d)",
   (seed) => expect(runIngestion(seed)).toBe(""),
 );

@@ -42,6 +42,18 @@ function deleteBesideUnreachable(cutOffMs: number, offsetMs: number): void {
   same(statuses, [404, 200]);
 }
 
+/** The node's questions for the bucket table wait until the returned function is called. */
+function holdTableQuestions(cluster: SimCluster, node: number): () => void {
+  const { peers } = cluster.clusterOf(node).local;
+  const send = peers.send.bind(peers);
+  const held: Parameters<typeof send>[] = [];
+  peers.send = (...call) => (call[1].kind === "table" ? void held.push(call) : send(...call));
+  return () => {
+    peers.send = send;
+    for (const call of held) send(...call);
+  };
+}
+
 export const CROSSING_SCENES = {
   "a deletion takes the earlier write of an unreachable clock that is ahead"() {
     for (const cutOffMs of [100, 8000]) deleteBesideUnreachable(cutOffMs, 300);
@@ -114,15 +126,18 @@ export const CROSSING_SCENES = {
     // Without gossip, nothing tells the node that its table differs.
     for (const name of cluster.names) cluster.world.network.filter(name, "n4", "datagrams");
     const late = cluster.add();
-    const isPlanned = (): boolean =>
-      cluster.isStarted(late) && cluster.clusterOf(late).view.isMember;
-    for (let ms = 0; ms < 30_000 && !isPlanned(); ms++) cluster.world.run(1);
+    for (let ms = 0; ms < 30_000 && !cluster.isStarted(late); ms++) cluster.world.run(1);
+    const resume = holdTableQuestions(cluster, late);
+    for (let ms = 0; ms < 3000 && !cluster.clusterOf(late).view.isMember; ms++)
+      cluster.world.run(1);
     const writes = [];
-    for (let step = 0; step < 30; step++, cluster.world.run(10))
+    for (let step = 0; step < 30; step++, cluster.world.run(20)) {
+      if (step === 10) resume();
       for (const bucket of Object.keys(kinds))
         writes.push(cluster.send(late, `/v1/kv/${bucket}/k${step}`, { method: "PUT", body: "v" }));
+    }
     const statuses = cluster.world.runUntil(Promise.all(writes)).map(({ status }) => status);
-    same(new Set([503, ...statuses]), new Set([503, 204]));
+    same(new Set(statuses), new Set([503, 204]));
     cluster.heal();
     cluster.quiesce();
     const { keys } = cluster.json(0, "/v1/kv/ttl");

@@ -54,7 +54,7 @@ test("a node that does not know shipping is filled by the Merkle exchange", () =
 test("a tree that is saved while a table is written is not believed after a power loss", () =>
   expect(runSaveBesideTable(1)).toBe(""));
 
-test.each([freshSeed()])(
+test.each([2, freshSeed()])(
   "shipping beside writes, a watcher, power losses and a full disk (seed %d)",
   (seed) => expect(runShipping(seed)).toBe(""),
 );
