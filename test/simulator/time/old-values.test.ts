@@ -26,7 +26,7 @@ test.each(RESTORES)(
 );
 
 test("a join completes although one of two replicas lacks old values, and the other is syncing", () => {
-  expect(runMiss(1, { n: 2, lacking: 0, fetching: [1] })).toBe("");
+  for (const seed of [1, 2]) expect(runMiss(seed, { n: 2, lacking: 0, fetching: [1] })).toBe("");
 });
 
 const DAMAGES = [
