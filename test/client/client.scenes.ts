@@ -17,6 +17,8 @@ function stage(isHung = false) {
   const world = new FakeWorld(() => (isHung ? never() : reply(404, '{"code":"key-not-found"}')));
   const client = new HutchClient({
     urls: ["http://localhost:7001"],
+    // Without one, calls share no outcome.
+    token: "token",
     platform: {
       ...world.platform,
       warn: (message) => void warnings.push(message),
