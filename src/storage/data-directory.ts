@@ -37,7 +37,7 @@ import { useSpareRoom } from "./spare-room.ts";
 /** The format that marked the directory of a fork, before there were cluster versions. */
 const FORK_FORMAT = 2;
 /** The format of a directory by its `peerVersionMin`, for each supported version. */
-export const FORMAT_BY_VERSION: Readonly<Record<number, number>> = { 18: 4 };
+export const FORMAT_BY_VERSION: Readonly<Record<number, number>> = { 18: 4, 19: 5 };
 const VERSION_MIN = Math.min(...Object.keys(FORMAT_BY_VERSION).map(Number));
 
 /** 2024-01-01. */

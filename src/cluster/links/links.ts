@@ -218,7 +218,7 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
       throw new HutchError(
         "link-conflict",
         `Cannot link bucket "${bucketName}" to ${link}: that cluster, or one that it is linked to, has an older ` +
-          "cluster version, and cannot read the keys of this one; finish its upgrade first",
+          "cluster version, and may be unable to read the keys of this one; finish its upgrade first",
       );
     return { far, greeting };
   }

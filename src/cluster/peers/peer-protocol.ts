@@ -49,7 +49,7 @@ export interface VersionRange {
   readonly max: number;
 }
 /** Versions of batches that this build speaks. The oldest is that of the previous release (`cluster-version.ts`). */
-export const VERSIONS = { min: 18, max: 18 } as const satisfies VersionRange;
+export const VERSIONS = { min: 18, max: 19 } as const satisfies VersionRange;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

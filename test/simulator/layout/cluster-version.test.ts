@@ -1,4 +1,4 @@
-/** The cluster version rises when all members are known to run the next release, which these tests pretend to be. */
+/** The cluster version rises when all members are known to run this release. */
 import { describe, expect, spyOn, test } from "bun:test";
 import { DecodeError } from "../../../src/base/encoding/byte-reader.ts";
 import { LINK_QUESTION } from "../../../src/cluster/links/link-messages.ts";
@@ -6,10 +6,9 @@ import { encodeHello } from "../../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { readIdentity } from "../../../src/storage/data-directory.ts";
 import { LinkedClusters, SHOP } from "../../support/linked-clusters.ts";
-import { NEXT, OWN, asNextRelease } from "../../support/next-release.ts";
 
-asNextRelease();
-
+const PREVIOUS = { version: 18, release: "0.14.0" };
+const CURRENT = { version: 19, release: "0.15.0" };
 const NOTICE_MS = 20_000;
 const RAISED = "cluster_version_raised";
 
@@ -19,7 +18,7 @@ const localOf = (cluster: SimCluster, node: number) => cluster.node(node).inside
 function releasesOf(...names: string[]) {
   const older = new Set(names);
   return {
-    parametersOf: (name: string) => (older.has(name) ? { announcedVersion: OWN.version } : {}),
+    parametersOf: (name: string) => (older.has(name) ? { announcedVersion: PREVIOUS.version } : {}),
     upgrade(cluster: SimCluster, node: number): void {
       if (cluster.isStarted(node)) cluster.crash(node);
       older.delete(cluster.names[node]);
@@ -43,9 +42,9 @@ test.each([0, 2])("an older founding member is waited for, also while it is down
   const { cluster, at, upgrade } = besideOlder([`n${older + 1}`]);
   cluster.crash(older);
   cluster.world.run(NOTICE_MS);
-  expect(at(1).current).toBe(OWN.version);
+  expect(at(1).current).toBe(PREVIOUS.version);
   upgrade(older);
-  for (const node of [0, 1, 2]) expect(at(node).current).toBe(NEXT.version);
+  for (const node of [0, 1, 2]) expect(at(node).current).toBe(CURRENT.version);
   expect(cluster.lastWords()).toContain(RAISED);
 });
 
@@ -54,11 +53,9 @@ test("a member that has stayed down since a whole stop is waited for", () => {
   for (const index of [0, 1, 2]) cluster.crash(index);
   for (const index of [0, 1]) cluster.restart(index);
   cluster.world.run(NOTICE_MS);
-  expect([at(0).hasReached(NEXT.version), at(1).hasReached(NEXT.version), holders()]).toEqual([
-    false,
-    false,
-    ["n3"],
-  ]);
+  expect([at(0).hasReached(CURRENT.version), at(1).hasReached(CURRENT.version), holders()]).toEqual(
+    [false, false, ["n3"]],
+  );
 });
 
 test("a node that was down at the end of the upgrade learns the version from a handshake", () => {
@@ -68,16 +65,19 @@ test("a node that was down at the end of the upgrade learns the version from a h
   for (const index of [1, 2, 3]) cluster.crash(index);
   for (const index of [0, 1]) cluster.restart(index);
   cluster.world.run(NOTICE_MS);
-  expect([at(0).hasReached(NEXT.version), at(1).hasReached(NEXT.version)]).toEqual([true, true]);
+  expect([at(0).hasReached(CURRENT.version), at(1).hasReached(CURRENT.version)]).toEqual([
+    true,
+    true,
+  ]);
 });
 
 test("the findings name the version, and the members that hold it back", () => {
   const { report, holders, upgrade } = besideOlder(["n2", "n3"]);
-  expect([report().clusterVersion, holders().sort()]).toEqual([OWN.release, ["n2", "n3"]]);
+  expect([report().clusterVersion, holders().sort()]).toEqual([PREVIOUS.release, ["n2", "n3"]]);
   upgrade(1);
   expect(holders()).toEqual(["n3"]);
   upgrade(2);
-  expect([report().clusterVersion, holders()]).toEqual([NEXT.release, undefined]);
+  expect([report().clusterVersion, holders()]).toEqual([CURRENT.release, undefined]);
 });
 
 test("the version rises when the member that holds it back is removed", () => {
@@ -88,7 +88,7 @@ test("the version rises when the member that holds it back is removed", () => {
   expect(cluster.request(0, "/v1/cluster/nodes/n4/remove", remove).status).toBe(202);
   cluster.waitFor(
     "the version has risen",
-    () => [0, 1, 2].every((node) => at(node).hasReached(NEXT.version)),
+    () => [0, 1, 2].every((node) => at(node).hasReached(CURRENT.version)),
     NOTICE_MS,
   );
 });
@@ -103,12 +103,12 @@ test("a link of the previous release ends when the version rises", () => {
     const bytes = encodeHello({
       ...hello,
       nodeId: `${max}`.repeat(8),
-      versions: { min: OWN.version, max },
+      versions: { min: PREVIOUS.version, max },
     });
     void peers.options.transport.connect(cluster.peerAddress(0), bytes, 1000, () => events);
     return link;
   };
-  const links = [OWN.version, NEXT.version].map(linkOf);
+  const links = [PREVIOUS.version, CURRENT.version].map(linkOf);
   cluster.world.run(1000);
   expect(links.map(({ hasEnded }) => hasEnded)).toEqual([false, false]);
   upgrade(2);
@@ -120,7 +120,7 @@ test("a joining node takes the version of its cluster", () => {
   const join = () => {
     const node = cluster.add();
     cluster.waitFor("the node has started", () => cluster.isStarted(node), NOTICE_MS);
-    return at(node).hasReached(NEXT.version);
+    return at(node).hasReached(CURRENT.version);
   };
   expect(join()).toBe(false);
   upgrade(2);
@@ -128,10 +128,10 @@ test("a joining node takes the version of its cluster", () => {
 });
 
 test.each([1, 3])(
-  "a new cluster of %d begins at the next version, and need not raise it",
+  "a new cluster of %d begins at the current version, and need not raise it",
   (nodes) => {
     const { cluster, at } = besideOlder([], nodes);
-    for (const node of cluster.present) expect(at(node).hasReached(NEXT.version)).toBe(true);
+    for (const node of cluster.present) expect(at(node).hasReached(CURRENT.version)).toBe(true);
     expect(cluster.lastWords()).not.toContain(RAISED);
   },
 );
@@ -139,16 +139,16 @@ test.each([1, 3])(
 test("the directory of a single node has the format of its version from its start on", () => {
   const { cluster, at, upgrade } = besideOlder(["n1"], 1);
   const format = () => readIdentity(cluster.machines[0].disk).format;
-  expect([at(0).hasReached(NEXT.version), format()]).toEqual([false, 4]);
+  expect([at(0).hasReached(CURRENT.version), format()]).toEqual([false, 4]);
   upgrade(0);
-  expect([at(0).hasReached(NEXT.version), format()]).toEqual([true, 5]);
+  expect([at(0).hasReached(CURRENT.version), format()]).toEqual([true, 5]);
 });
 
 test("beside a member that is not upgraded, the features of its release stay on", () => {
   const { cluster, at } = besideOlder(["n3"]);
   const replace = { method: "PATCH", body: '{"replace":[52,13,52]}' };
   for (const node of cluster.present) {
-    expect(at(node).current).toBe(OWN.version);
+    expect(at(node).current).toBe(PREVIOUS.version);
     expect(cluster.request(node, `/v1/kv/b/k${node}`, replace).text).toBe("[52,13,52]");
     const { store } = cluster.node(node).inside;
     cluster.world.runUntil(store.flush());
@@ -172,7 +172,7 @@ describe("a linked bucket", () => {
     linked.world.run(NOTICE_MS);
     const hasRisen = (side: SimCluster, bucket = SHOP): boolean => {
       const { clusterVersion, buckets } = localOf(side, 0);
-      return clusterVersion.hasReached(NEXT.version, buckets.get(bucket));
+      return clusterVersion.hasReached(CURRENT.version, buckets.get(bucket));
     };
     return { linked, sides, linkOf, hasRisen, upgradeLast: () => upgrade(sides.at(-1), 0) };
   }
@@ -239,7 +239,7 @@ describe("a linked bucket", () => {
     expect(hasRisen(sides[0])).toBe(true);
   });
 
-  test("at the next version gets no link to an older cluster, even while it is empty", () => {
+  test("at the current version gets no link to an older cluster, even while it is empty", () => {
     const { linkOf, sides, hasRisen } = linkedAs([[0, 1]], 3);
     expect(hasRisen(sides[0])).toBe(true);
     expect(linkOf(1, [0, 2]).text).toContain("has an older cluster version");

@@ -27,7 +27,7 @@ import type { NodeParameters } from "./node-parameters.ts";
 
 const WATCH_EVERY_MS = 2000;
 /** Operators know a version by the release that has introduced it. */
-export const RELEASES: Readonly<Record<number, string>> = { 18: "0.14.0" };
+export const RELEASES: Readonly<Record<number, string>> = { 18: "0.14.0", 19: "0.15.0" };
 
 export function releaseOf(version: number): string {
   const release = RELEASES[version];
