@@ -77,8 +77,7 @@ export class ClusterNode {
     const handoff = new HintedHandoff(node, antiEntropy);
     this.horizon = new HorizonKeeper(node, antiEntropy, this.tombstones.facts.firstOwnedMs);
     const buckets = new BucketExchange(node);
-    this.ring = new RingChange(node, antiEntropy, buckets);
-    const { layouts } = this.ring;
+    const { layouts } = (this.ring = new RingChange(node, antiEntropy, buckets));
     this.removal = new AutomaticRemoval(node, peers, layouts);
     const membership = new NodeMembership(
       node,
@@ -89,10 +88,11 @@ export class ClusterNode {
       buckets,
       clocks,
     );
-    node.work.stages.checkPause = () => membership.guard.check();
+    const [{ guard }, { trees }] = [membership, antiEntropy];
+    node.work.stages.checkPause = () => guard.check();
     const lease = new WriteLease(node);
     const changeable = staysAlone ? undefined : layouts;
-    const clients = new ClientRequests(node, buckets, membership.guard, changeable, lease);
+    const clients = new ClientRequests(node, buckets, guard, changeable, lease, trees);
     this.links = new Links(node, clients, this.tombstones);
     node.data.state.afterDamage(LAYOUT, () => saveLayouts(node.store, layouts.current));
     node.data.state.afterDamage(BUCKETS, () => healBucketTable(node, buckets));

@@ -20,6 +20,7 @@ import { messageOf } from "../base/errors.ts";
 import type { Config } from "../config.ts";
 import { formatAddress } from "../config/setting-kinds.ts";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
+import { Signal } from "../cluster/local/node/node-events.ts";
 import { type Node, startNode } from "../node.ts";
 import type { PeerPorts, PeerAddress } from "../ports/transport.ts";
 import { DiskError } from "../ports/disk.ts";
@@ -90,6 +91,8 @@ export class SimCluster {
   readonly layoutChangesMs: number[] = [];
   /** Processes that were started again. */
   readonly recoveries = { kills: 0, powerLosses: 0 };
+  /** The node with this index has found its cluster, in a new process. */
+  readonly started = new Signal<number>();
   private readonly triggers = new TriggerSource();
   private readonly lives: (Life | undefined)[] = [];
   readonly configs: Config[] = [];
@@ -171,6 +174,7 @@ export class SimCluster {
         node.inside.cluster.local.events.layoutsChanged.on(() =>
           this.layoutChangesMs.push(this.nowMs),
         );
+        if (this.lives[index] === life) this.started.tell(index);
       },
       (thrown: unknown) => this.failed(index, life, thrown),
     );

@@ -2,7 +2,7 @@
  * Reads the contents of simulated nodes directly: every record, every hint, and every Merkle tree next to one computed
  * from a full scan. This is for checkers, which see more than any client can.
  */
-import { utf8Text } from "../base/bytes.ts";
+import { EMPTY_BYTES, utf8Text } from "../base/bytes.ts";
 import { attempt, CorruptionError } from "../base/errors.ts";
 import { decodeHint, HINTS } from "../cluster/local/hints/hint-format.ts";
 import { NODE_ID_BYTES } from "../causality/actor.ts";
@@ -10,7 +10,7 @@ import { HINT_KEY_MARK, deathOf } from "../causality/retention.ts";
 import { decodeRecord } from "../causality/record.ts";
 import { MerkleTree } from "../merkle/merkle-tree.ts";
 import { preferenceList } from "../ring/preference-list.ts";
-import { bucketNameOf, PARTITION_BYTES, partitionIn } from "../ring/partition.ts";
+import { bucketNameOf, internalKeyOf, PARTITION_BYTES, partitionIn } from "../ring/partition.ts";
 import type { Holdings } from "../checkers/acknowledged.ts";
 import {
   type HeldRecord,
@@ -23,7 +23,6 @@ import { NOTHING_SEEN, type Seen, type Violation } from "../checkers/history.ts"
 import { partitionsHeld } from "../cluster/repair/anti-entropy/held-trees.ts";
 import type { SimCluster } from "./cluster.ts";
 
-const EVERYTHING = new Uint8Array(0);
 /** A sweep comes round within this time. */
 const COLLECTION_MS = 2000;
 
@@ -67,7 +66,25 @@ function treesOf(cluster: SimCluster, index: number, fresh: ReadonlyMap<string, 
 
 const textOf = (root: Uint32Array): string => [...root].map((word) => word.toString(16)).join(":");
 
-function placeOf(internalKey: Uint8Array): string {
+/** Whether one tree of a running node has the root of its records. */
+export function isTreeRight(
+  cluster: SimCluster,
+  index: number,
+  partition: number,
+  n: number,
+): boolean {
+  const {
+    antiEntropy: { trees },
+    local,
+  } = cluster.clusterOf(index);
+  const read = new MerkleTree(trees.leafCount);
+  for (const [key, value] of recordsAt(cluster, index, undefined, partition))
+    if (local.cluster.copies.copiesOf(bucketNameOf(key)) === n)
+      read.toggle(trees.leafOf(key), ...trees.entryHash(key, value));
+  return textOf(read.root()) === textOf(trees.tree(partition, n).root());
+}
+
+export function placeOf(internalKey: Uint8Array): string {
   const bucket = bucketNameOf(internalKey);
   const key = internalKey.subarray(PARTITION_BYTES + bucket.length + 1);
   return `${bucket}/${utf8Text(key) ?? key.toHex()}`;
@@ -185,17 +202,23 @@ function knownAt(
   return known;
 }
 
-/** Copies of all records that a node has. */
+/** Copies of all records that a node has, or of those in one partition. */
 export function* recordsAt(
   cluster: SimCluster,
   index: number,
   gone?: ReadonlySet<string>,
+  partition?: number,
 ): Generator<readonly [key: Uint8Array, record: Uint8Array]> {
   using _inspection = cluster.machines[index]!.disk.inspect();
   using snapshot = cluster.node(index).inside.store.snapshot();
   const iterator = snapshot.iterator();
-  for (iterator.seek(EVERYTHING); iterator.isValid; iterator.next()) {
+  for (
+    iterator.seek(internalKeyOf(partition ?? 0, EMPTY_BYTES, EMPTY_BYTES));
+    iterator.isValid;
+    iterator.next()
+  ) {
     const { keyBytes, keyStart, keyEnd, valueBytes, valueStart, valueEnd } = iterator;
+    if (partition !== undefined && partitionIn(keyBytes, keyStart) !== partition) return;
     // A node's own entries have a lower mark than any bucket.
     if (keyBytes[keyStart + PARTITION_BYTES]! <= HINT_KEY_MARK) continue;
     const key = keyBytes.slice(keyStart, keyEnd);

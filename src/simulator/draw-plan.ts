@@ -39,7 +39,7 @@ const UPKEEP_BOUND_CHANCE = 0.3;
 /** Many partitions cost real time, so they are rare. */
 const PARTITION_COUNTS = ["16", "16", "16", "32", "64", "256"];
 /** The least that the relations of the settings allow. */
-const COLLECTING_KNOBS: Flags = {
+export const COLLECTING_KNOBS: Flags = {
   requestTimeoutMaxMs: "2s",
   hintTtlMs: "3s",
   driftMaxMs: "1s",

@@ -30,6 +30,12 @@ const retry = fc.record({
 });
 const question: fc.Arbitrary<message.StrongQuestion> = fc.oneof(
   fc.record({ kind: fc.constant("promise" as const), term: whole, internalKey: bytes }),
+  fc.record({
+    kind: fc.constant("compare" as const),
+    term: whole,
+    internalKey: bytes,
+    root: fc.uint8Array({ minLength: message.ROOT_BYTES, maxLength: message.ROOT_BYTES }),
+  }),
   fc.record({ kind: fc.constant("accept" as const), internalKey: bytes, record: bytes }),
   fc.record({ kind: fc.constant("look" as const), internalKey: bytes, knownVersion: bytes }),
   fc.record({

@@ -58,6 +58,7 @@ import { RESTART_BUGS } from "./restart-bugs.ts";
 import { STOP_CHECKS } from "./stop-bugs.ts";
 import { ADVICE } from "./advice-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
+import { UP_TO_DATE_BUGS } from "./up-to-date-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
 import { TOUCH } from "./touch-bugs.ts";
 import { TRIMMING } from "./trimming-bugs.ts";
@@ -758,6 +759,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...CACHES,
   ...STALENESS,
   ...STRONG,
+  ...UP_TO_DATE_BUGS,
   ...WENT_BACK,
   ...WATCH_BUGS,
   ...REFUSAL_BUGS,

@@ -73,10 +73,8 @@ export const STRONG: readonly PlantedBug[] = [
     edits: [
       {
         file: COPY,
-        find: `    await Promise.all([durable, this.node.store.whenDurable(sequence)]);
-    return word;`,
-        replace: `    durable?.catch(() => undefined);
-    return word;`,
+        find: "await Promise.all([durable, this.node.store.whenDurable(sequence)]);",
+        replace: "durable?.catch(() => undefined);",
       },
     ],
   },
@@ -95,12 +93,13 @@ export const STRONG: readonly PlantedBug[] = [
   {
     name: "no-witness",
     what: "A leader trusts its own copy of a key that is new in its term.",
-    foundBy: "strong scenarios",
+    foundBy: "up-to-date leader",
+    scenario: "a successor has missed a write",
     edits: [
       {
         file: LEADER,
-        find: "if (lead !== undefined && held !== undefined && termOf(held.counter) === lead.term)",
-        replace: "if (lead !== undefined)",
+        find: "if (!this.#upToDate.holdsFor(lead)) return undefined;",
+        replace: "",
       },
     ],
   },

@@ -228,6 +228,8 @@ const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
     const later = termIn(scene.first) + 5;
     scene.promise(a, b, later);
     scene.promise(b, a, later);
+    // A leader that is up to date would not ask. `up-to-date.scenes.ts` has that case.
+    scene.cluster.clusterOf(scene.leader).local.events.valueWithdrawn.tell();
     const next = scene.put(scene.leader, "new in its term", {}, scene.neighbour);
     if (next.status !== 204) return `answered with ${next.text}`;
     return termIn(next) > later ? "" : `it goes on in term ${termIn(next)}`;

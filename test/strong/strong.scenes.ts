@@ -6,6 +6,8 @@ import { type DrawOptions, drawPlan } from "../../src/simulator/draw-plan.ts";
 import { Nemesis } from "../../src/simulator/nemesis.ts";
 import type { Fault, Plan } from "../../src/simulator/plan.ts";
 import { StrongClients } from "../../src/simulator/features/strong-clients.ts";
+import { partitionsIn } from "../../src/simulator/features/strong-keys.ts";
+import { TrustedCopies } from "../../src/simulator/features/trusted-copies.ts";
 import type { Scenes } from "../planted/scenes.ts";
 
 const CLIENTS_END_MS_MAX = 30_000;
@@ -40,7 +42,8 @@ function runStrongPlan(
   seed: number | string,
   plan: Plan,
   commandShare: number,
-  tell: (figures: StrongFigures, asides: number) => void,
+  tell: (figures: StrongFigures, asides: number, trustedCount: number) => void,
+  isCrowded = false,
 ): string {
   const { nodes, racks, knobs: flags } = plan;
   const cluster = new SimCluster(`strong/${seed}`, { nodes, racks, flags }).form();
@@ -50,6 +53,8 @@ function runStrongPlan(
   const changes = new Changes(cluster, troubles);
   const clients = new StrongClients(cluster, `${seed}`, changes.leaving);
   clients.commandShare = commandShare;
+  if (isCrowded) clients.crowd(partitionsIn(cluster));
+  const trusted = new TrustedCopies(cluster);
   const missing = world.runUntil(clients.prepare());
   if (missing !== "") return missing;
   nemesis.schedule(plan.faults);
@@ -70,8 +75,13 @@ function runStrongPlan(
   troubles.bringAllBack();
   cluster.quiesce();
   const wrong = world.runUntil(clients.end(), LAST_CALLS_MS_MAX);
-  tell(clients.figures, asides);
-  return wrong || clients.judge();
+  tell(clients.figures, asides, trusted.checkedCount);
+  return wrong || clients.judge() || (trusted.violations()[0]?.message ?? "");
+}
+
+/** As `runStrongCommands`, with many keys in one partition. @param tell hears how often a leader has trusted its copy */
+export function runStrongCrowded(seed: number, tell = (_trustedCount) => {}): string {
+  return runStrongPlan(seed, planOf(seed), 0.4, (_figures, _asides, count) => tell(count), true);
 }
 
 /**
@@ -105,4 +115,5 @@ export const runStrongCommands = (seed: number): string => runStrong(seed, undef
 
 export const NAMED_SCENES: Scenes = {
   strong: (seed) => runStrong(seed),
+  "strong keys of one partition": (seed) => runStrongCrowded(seed),
 };

@@ -15,6 +15,8 @@ export const STRONG_BUCKET = "strong";
 const KEYS = ["a", "b", "c", "d"];
 /** Then the next key takes its place: many short histories are judged sooner than a long one. */
 const CALLS_MAX = 30;
+/** Of a key in a crowded partition, where the first call of a term is what matters. */
+const CROWDED_CALLS_MAX = 6;
 /** A client gives up that much after its node should have. */
 const GIVE_UP_MS = 2000;
 const COMMAND_MS = 2000;
@@ -65,6 +67,10 @@ export class StrongClients {
   readonly #absentContexts = new Map<string, string>();
   readonly #numbers: { readonly value: number; readonly endMs: number }[] = [];
   #asked = 0;
+  /** The number of the present key of each place. */
+  readonly #keyNumbers = new Map<string, number>();
+  /** Set if all keys share a partition. */
+  #partitionOf: ((key: string) => number) | undefined = undefined;
 
   /** @param leaving nodes that nobody should ask any more */
   constructor(world: ClientWorld, seed: string, leaving: ReadonlySet<number> = new Set()) {
@@ -129,10 +135,19 @@ export class StrongClients {
       : [...registers, { invariant: "unique counts", message, key }];
   }
 
+  /** Puts all keys into one partition, so that most of them are new to a leader that is up to date. */
+  crowd(partitionOf: (key: string) => number): void {
+    this.#partitionOf = partitionOf;
+  }
+
   #keyNow(place: string): string {
-    for (let number = 0; ; number++) {
+    const partitionOf = this.#partitionOf;
+    const callsMax = partitionOf === undefined ? CALLS_MAX : CROWDED_CALLS_MAX;
+    for (let number = this.#keyNumbers.get(place) ?? 0; ; number++) {
+      this.#keyNumbers.set(place, number);
       const key = `${place}${number}`;
-      if ((this.calls.get(key)?.length ?? 0) < CALLS_MAX) return key;
+      if (partitionOf?.(key) !== partitionOf?.(NUMBERS)) continue;
+      if ((this.calls.get(key)?.length ?? 0) < callsMax) return key;
     }
   }
 

@@ -18,6 +18,7 @@ import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 import { ImportMarks } from "../../local/node/import-marks.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { CacheKeys } from "../../keys/cache/cache-keys.ts";
+import type { ExactRoots } from "../../keys/strong/strong-copy.ts";
 import { StrongKeys } from "../../keys/strong/strong-keys.ts";
 import { ChangeFeed } from "../../whole-buckets/watching/change-feed.ts";
 import { RecoveryPoints } from "../../whole-buckets/points/recovery-points.ts";
@@ -78,6 +79,7 @@ export class ClientRequests implements Mechanism {
     guard?: PauseGuard,
     layouts?: LayoutManager,
     lease?: WriteCheck,
+    roots?: ExactRoots,
   ) {
     this.#node = node;
     this.nodeId = node.config.self.name;
@@ -94,7 +96,7 @@ export class ClientRequests implements Mechanism {
     this.#watching = new Watching(node, feed, this.replicated.reads, listing);
     this.listings = new ListingRequests(node, gate, listing, this.#watching);
 
-    this.strong = new StrongKeys(node, gate, shared.sessions, this.replicated);
+    this.strong = new StrongKeys(node, gate, shared.sessions, this.replicated, roots);
     const caches = new CacheKeys(node);
     const protocols = { replicated: this.replicated, strong: this.strong, cache: caches };
     this.#kinds = new MechanismList(Object.values(protocols));

@@ -19,7 +19,7 @@ import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts
 import type { Basis, Stored } from "./leader.ts";
 import type { Decided, Obstacle, Recalled, StrongWrite, StrongWrites } from "./strong-write.ts";
 
-/** The leader has to start a term, or to ask the other replicas for their versions. */
+/** The leader has to start a term, to check it, or to ask the other replicas for their versions. */
 const UNLED = { kind: "unled" } as const;
 
 export class LeaderWrite implements Decision, Waiter<Stored> {
@@ -63,7 +63,9 @@ export class LeaderWrite implements Decision, Waiter<Stored> {
       if (this.#node.work.mustYield(request))
         return this.#resumeAfter(this.#node.work.turnWork.next(write));
       const basis = leader.basisOf(write, copy, shared);
-      this.#step = basis === undefined ? UNLED : this.#writes.decide(write, basis, this.#recalled);
+      const step = basis && this.#writes.decide(write, basis, this.#recalled);
+      const isUnchecked = step?.kind === "unchanged" && step.proposal === undefined;
+      this.#step = step === undefined || isUnchecked ? UNLED : step;
     } catch (thrown) {
       this.reject(thrown);
     }

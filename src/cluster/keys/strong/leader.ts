@@ -3,7 +3,8 @@
  * ballot, and one promise covers all keys of a group.
  *
  *   promise  Start a term, or continue the one that a majority has promised. If the local version is from an earlier
- *            term, a majority sends its versions, and the latest one is the state of the key.
+ *            term, a majority sends its versions, and the latest one is the state of the key. A leader that is up to
+ *            date skips this phase (`up-to-date.ts`).
  *   decide   Evaluate the condition and the expiry, in the event loop turn in which the state is known.
  *   accept   Write to the local log and to the other replicas in parallel. The write is committed when a majority has
  *            it on disk.
@@ -14,6 +15,9 @@
  *
  * Invariant: a version is sent only after the local store has applied it. Within a term the leader decides on its own
  * copy, so a version that other replicas hold and that copy lacks would be overwritten unseen.
+ *
+ * Invariant: every response follows a round, because only a round notices a later term. A decision that proposes no
+ * version, because its key is absent, therefore needs the promise phase.
  *
  * A confirmation keeps the ETag, the context and the fencing token of the value. Clocks do not order writes, but
  * tombstone collection needs terms that roughly follow the clock, so a term lasts about a quarter of `gc-delay`.
@@ -39,11 +43,13 @@ import type { NodeId } from "../../../gossip/member.ts";
 import { type OwnerSets, isMajority } from "../../../quorum/agreement.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { Signal } from "../../local/node/node-events.ts";
 import type { SharedBatch } from "../../local/replica/shared-batch.ts";
 import type { StrongOwners } from "./owners.ts";
 import { type Heard, Round, type Tally } from "./round.ts";
 import { type Copy, type StrongCopy, pooledSingle } from "./strong-copy.ts";
-import { YES } from "./strong-messages.ts";
+import { type StrongQuestion, YES } from "./strong-messages.ts";
+import { UpToDate } from "./up-to-date.ts";
 
 /** A key that this node leads for one request, with its replicas in each active layout. */
 export interface LedKey {
@@ -114,8 +120,11 @@ const GC_SHARE_LAG = 8;
 const GC_SHARE_TERM = 4;
 
 export class Leader {
-  /** The number of terms started, and of confirmations. */
-  readonly counters = { terms: 0, confirmations: 0 };
+  /** The number of terms started, of promise phases, and of confirmations. */
+  readonly counters = { terms: 0, promisePhases: 0, confirmations: 0 };
+  /** For the simulator, which checks each copy of an earlier term that a leader trusts against the commits. */
+  readonly trustsCopy = new Signal<Basis>();
+  readonly hasCommitted = new Signal<Proposal>();
   private readonly node: LocalNode;
   private readonly copies: StrongCopy;
   private readonly owners: StrongOwners;
@@ -125,32 +134,39 @@ export class Leader {
   private readonly taking = new Map<number, Promise<unknown>>();
   /** The highest term that other replicas have promised to other leaders. */
   private readonly heard = new Map<number, number>();
+  readonly #upToDate: UpToDate<Lead>;
 
   constructor(copies: StrongCopy, owners: StrongOwners) {
     this.node = copies.node;
     this.copies = copies;
     this.owners = owners;
+    this.#upToDate = new UpToDate(copies, owners);
     // A majority may hold a version that is rolled back here, so the next decision needs a new term.
     this.node.store.onRollback(() => this.leads.clear());
   }
 
   /**
-   * The local copy is the state of the key if this node has written it in its present term. Returns `undefined`
-   * otherwise, and after the deadline.
+   * The local copy is the state of the key if this node has written it in its present term, or is up to date. Returns
+   * `undefined` otherwise, and after the deadline.
    */
   basisOf(key: LedKey, copy: Copy, shared: SharedBatch | undefined): Basis | undefined {
     if (this.node.clock.monoMs() >= key.deadlineMonoMs) return undefined;
     if (!this.node.cluster.isOwner(key.place)) return undefined;
     const lead = this.leadOf(this.copies.groupOf(key.place));
-    const held = copy.single;
-    if (lead !== undefined && held !== undefined && termOf(held.counter) === lead.term)
-      return { key, lead, held, copy, shared };
-    return undefined;
+    const term = termOf(copy.counter);
+    if (lead === undefined || term > lead.term) return undefined;
+    const basis = { key, lead, held: copy.single, copy, shared };
+    if (term === lead.term) return basis;
+    if (!this.#upToDate.holdsFor(lead)) return undefined;
+    if (copy.single !== undefined) inherit(lead, copy.single);
+    this.trustsCopy.tell(basis);
+    return basis;
   }
 
   /**
-   * Becomes the leader of the key and learns its state. `decide` is called in the turn in which both are certain. No
-   * shared batch may be open. Throws `unavailable` if no majority accepts this node as leader.
+   * Becomes the leader of the key and learns its state. `decide` is called in the turn in which both are certain, and
+   * for an absent key only after a promise phase. No shared batch may be open. Throws `unavailable` if no majority
+   * accepts this node as leader.
    */
   async lead<T>(key: LedKey, decide: (basis: Basis) => T | Promise<T>): Promise<T> {
     const { clock } = this.node;
@@ -159,7 +175,7 @@ export class Leader {
     const group = this.copies.groupOf(place);
     for (let attempt = 0; attempt < TRIES_MAX && clock.monoMs() < deadlineMonoMs; attempt++) {
       const basis = this.basisOf(key, this.copies.read(place), undefined);
-      if (basis !== undefined) return decide(basis);
+      if (basis?.held !== undefined) return decide(basis);
       this.expectReplica(key);
       const lead = this.leadOf(group);
       const others = lead === undefined ? this.taking.get(group) : undefined;
@@ -284,10 +300,16 @@ export class Leader {
     const { id } = this.node;
     const group = this.copies.groupOf(place);
     const { internalKey } = place;
-    const question = { kind: "promise", term: lead.term, internalKey } as const;
+    const comparison = this.#upToDate.compare(lead, place);
+    const question: StrongQuestion =
+      comparison === undefined
+        ? { kind: "promise", term: lead.term, internalKey }
+        : { kind: "compare", term: lead.term, internalKey, root: comparison.root };
+    this.counters.promisePhases++;
     const isEnough = (heard: Heard): boolean =>
       isMajority(sets, (owner) => owner === id || heard.get(owner)?.isYes === true);
     const heard = await this.owners.ask(question, holdersOf(sets), isEnough, deadlineMonoMs);
+    comparison?.count(heard);
     let latest: Dotted | undefined;
     for (const { isYes, record } of heard.values())
       if (isYes && record !== undefined)
@@ -358,12 +380,16 @@ export class Leader {
   }
 
   /** The result of the accept phase. */
-  storedOf({ key, lead, single, record }: Proposal, heard: Heard): Stored {
+  storedOf(proposal: Proposal, heard: Heard): Stored {
+    const { key, lead, single, record } = proposal;
     this.learn(this.copies.groupOf(key.place), lead, heard);
     let acks = 0;
     for (const owner of key.sets[0]!) if (heard.get(owner)?.isYes === true) acks++;
     // A replica also says yes to a counter that it has passed, which a leader that went back in time repeats.
-    return { single, record, acks, isDone: isAccepted(key, heard) && this.isIntact(lead) };
+    const isDone = isAccepted(key, heard) && this.isIntact(lead);
+    if (isDone) this.hasCommitted.tell(proposal);
+    else this.#upToDate.forget();
+    return { single, record, acks, isDone };
   }
 
   /** Commits and returns the state of the key; `undefined` if no replica has a version. */

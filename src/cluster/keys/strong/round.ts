@@ -107,7 +107,8 @@ export class Round implements Expiring {
     const { replicaTimeoutMs } = this.#node.config;
     if (question.kind === "accept")
       return timeoutForBytes(replicaTimeoutMs, question.record.length);
-    if (question.kind !== "look" && question.kind !== "promise") return replicaTimeoutMs;
+    if (question.kind !== "look" && question.kind !== "promise" && question.kind !== "compare")
+      return replicaTimeoutMs;
     const { bucket } = this.#node.buckets.locate(question.internalKey);
     return timeoutForReading(replicaTimeoutMs, bucket.properties);
   }

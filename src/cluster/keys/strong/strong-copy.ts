@@ -48,15 +48,22 @@ export interface ShownCopy extends DurableReply {
   readonly single: Dotted | undefined;
 }
 
+/** The Merkle trees of this node (`merkle-index.ts`). */
+export interface ExactRoots {
+  exactRootOf(partition: number, n: number): Uint8Array | undefined;
+}
+
 export class StrongCopy {
   readonly node: LocalNode;
+  readonly #roots: ExactRoots | undefined;
   private readonly timeline: string;
   /** By group, so at most one entry for each partition and replication factor. */
   private readonly actors = new Map<number, Actor>();
   readonly #shared = new SecondChanceCache<string, Uint8Array>(SHARED_BYTES_MAX);
 
-  constructor(node: LocalNode) {
+  constructor(node: LocalNode, roots?: ExactRoots) {
     this.node = node;
+    this.#roots = roots;
     this.timeline = clusterWideNode("timeline", node.data.originId);
   }
 
@@ -145,8 +152,21 @@ export class StrongCopy {
     throw new HutchError("unavailable", `Cannot serve a strong key: ${silence}`);
   }
 
-  /** @param from the node that wants to lead, which is this node when it starts a term */
-  async promise(place: KeyPlace, term: number, from: NodeId): Promise<ReplicaReply> {
+  /** The root of a tree that has all keys of the key's group; `undefined` while it may differ from the store. */
+  rootOf({ partition, bucket }: KeyPlace): Uint8Array | undefined {
+    return this.#roots?.exactRootOf(partition, bucket.properties.n);
+  }
+
+  /**
+   * @param from the node that wants to lead, which is this node when it starts a term
+   * @param root of that node, which is compared in the turn in which the promise takes effect
+   */
+  async promise(
+    place: KeyPlace,
+    term: number,
+    from: NodeId,
+    root?: Uint8Array,
+  ): Promise<ReplicaReply> {
     this.expectWord(place);
     const group = this.groupOf(place);
     const before = this.node.data.terms.of(group);
@@ -155,10 +175,12 @@ export class StrongCopy {
     const durable = isRaised ? this.keep(group, { term, node: from }) : undefined;
     const { single, stored } = this.read(place);
     const word = this.word(place, single, isRenewed || isRaised);
+    const own = root && this.rootOf(place);
+    const isSame = root !== undefined && own !== undefined && equalBytes(root, own);
     // The response rests on the promise and on this version, and on no other write.
     const sequence = Math.max(stored?.sequence ?? 0, this.node.data.terms.promisedBySequence);
     await Promise.all([durable, this.node.store.whenDurable(sequence)]);
-    return word;
+    return { ...word, isSame };
   }
 
   /** A term that is ahead of the clocks could lock out all other leaders. */

@@ -37,7 +37,7 @@ import { LinearizableRead } from "./linearizable-read.ts";
 import { StrongOwners } from "./owners.ts";
 import { Recall } from "./recall.ts";
 import { RetryArchive } from "./retry-archive.ts";
-import { StrongCopy, encodedSingle } from "./strong-copy.ts";
+import { type ExactRoots, StrongCopy, encodedSingle } from "./strong-copy.ts";
 import {
   type ReplicaReply,
   type StrongQuestion,
@@ -75,12 +75,18 @@ export class StrongKeys implements KeyProtocol {
   readonly #looking: Stage<PeerLook>;
 
   /** @param weaker serves reads below `STRONG` */
-  constructor(node: LocalNode, gate: RequestGate, sessions: Sessions, weaker: KeyProtocol) {
+  constructor(
+    node: LocalNode,
+    gate: RequestGate,
+    sessions: Sessions,
+    weaker: KeyProtocol,
+    roots?: ExactRoots,
+  ) {
     this.gate = gate;
     this.weaker = weaker;
     this.node = node;
     this.sessions = sessions;
-    this.copies = new StrongCopy(node);
+    this.copies = new StrongCopy(node, roots);
     this.owners = new StrongOwners(node);
     this.recall = new Recall(node, this.owners);
     this.leader = new Leader(this.copies, this.owners);
@@ -234,7 +240,7 @@ export class StrongKeys implements KeyProtocol {
   }
 
   private async replyTo(
-    question: Extract<StrongQuestion, { kind: "settle" | "archive" | "promise" }>,
+    question: Extract<StrongQuestion, { kind: "settle" | "archive" | "promise" | "compare" }>,
     from: NodeId,
     budgetMs: number,
   ): Promise<ReplicaReply> {
@@ -250,6 +256,8 @@ export class StrongKeys implements KeyProtocol {
     // A delete may need a promise, and room among the retries of its key.
     await this.copies.whenPrepared("delete");
     if (question.kind === "promise") return this.copies.promise(place, question.term, from);
+    if (question.kind === "compare")
+      return this.copies.promise(place, question.term, from, question.root);
     await this.archive.store(place, question.retries, false);
     return YES;
   }

@@ -2,6 +2,7 @@
  * The requests between the replicas of strong keys (`leader.ts`).
  *
  *   promise   accept no other leader up to this term, and send your version of the key
+ *   compare   promise, and say whether you have this Merkle root of the partition; from cluster version 19
  *   accept    store this version, unless you have promised a later term
  *   look      send your version, and whether you have promised a later term
  *   settle    commit the state of the key, and send it
@@ -50,6 +51,8 @@ export const TERMS_MAX = 4096;
 const CODES = { accept: 2, look: 3 } as const;
 /** The usual size of a message without its keys, values and records. A longer message outgrows its buffer. */
 const HEAD_BYTES = 32;
+/** See `MerkleIndex.exactRootOf`. */
+export const ROOT_BYTES = 12;
 
 const digest = raw(KEY_DIGEST_BYTES);
 export const RETRY: Field<Retry> = struct({
@@ -69,6 +72,7 @@ const RARE_QUESTION = variants(
     settle: [5, struct({ isPassedOn: flag, internalKey: bytes })],
     terms: [6, struct({ given: list(GIVEN_PROMISE, TERMS_MAX) })],
     archive: [8, struct({ internalKey: bytes, retries: list(RETRY, RETRIES_MAX) })],
+    compare: [9, struct({ term: varint, internalKey: bytes, root: raw(ROOT_BYTES) })],
   },
   "question about a strong key",
 );
@@ -120,15 +124,15 @@ function bytesOfQuestion(question: StrongQuestion): number {
   return HEAD_BYTES + question.internalKey.length + recordBytes;
 }
 
-/** The response to `promise`, `accept`, `look`, `settle` and `archive`. */
+/** The response to `promise`, `compare`, `accept`, `look`, `settle` and `archive`. */
 export interface ReplicaReply {
   readonly isYes: boolean;
   readonly promised: Promised;
   /** The replica has promised no term later than that of its version. */
   readonly vouches: boolean;
-  /** The version equals that of the requester. */
+  /** The version equals that of the requester. In the response to `compare`, the root does. */
   readonly isSame: boolean;
-  /** Absent if the replica has no version, or an equal one. */
+  /** Absent if the replica has no version, or if a `look` has named it. */
   readonly record: Uint8Array | undefined;
 }
 

@@ -56,6 +56,8 @@ export class NodeEvents {
   readonly bucketsChanged = new Signal();
   /** Another node has reported tombstones that were collected in a partition without this node. */
   readonly floorLearned = new Signal<{ readonly partition: number; readonly gcFloor: number }>();
+  /** A value has left this replica, because no other one vouches for it. */
+  readonly valueWithdrawn = new Signal();
   /** This process was paused for this many ms. Its view of other nodes and its queued work are stale. */
   readonly paused = new Signal<number>();
   /** Precedes `paused` if the monotonic clock has stood still, so that no link can tell the age of a message. */

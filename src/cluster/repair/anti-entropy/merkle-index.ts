@@ -10,11 +10,23 @@
  *   rebuild   builds trees again: on request, after damage, when records change their replication factor, and slowly
  *             every 14 to 18 days
  *
- * Nothing blocks on this work: a tree that is not ready is left out of comparisons. A tree only says where to look for
- * differences, so one that is wrong for a while costs work but no data.
+ * Nothing blocks on this work: a tree that is not ready is left out of comparisons. For repair, a tree only says where
+ * to look for differences, so one that is wrong for a while costs work but no data.
+ *
+ * Invariant: a tree whose root `exactRootOf` returns matches the store, because linearizability depends on it
+ * (`strong/up-to-date.ts`). Whatever loses a record, or writes one past the tree, withdraws the root first:
+ *
+ *   damage and healing           `damaged`, and no root while the partition has a lost range
+ *   a dropped partition          `forget`; the node does not vote until the drop has ended (`left-over.ts`)
+ *   a shipped table              `beginInstall` marks the saved trees, and `addTable` follows in the table's turn
+ *   a rollback                   `takenBack`
+ *   another replication factor   `bucketsChanged`; the root names the factors that it was computed for
+ *   a copy, `hutch repair`       `load` takes no saved tree
+ *   a crash                      the journal is in the batches of the records
  *
  * A change costs two entry hashes, a leaf, a toggle and one small entry in its batch.
  */
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { EntryHasher } from "../../../merkle/entry-hash.ts";
 import type { MerkleForest } from "../../../merkle/merkle-forest.ts";
 import { MerkleTree, leafCountFor } from "../../../merkle/merkle-tree.ts";
@@ -417,6 +429,15 @@ export class MerkleIndex implements RecordObserver, HeldForests {
   isTrusted(partition: number): boolean {
     const held = this.held.get(partition);
     return held !== undefined && held.isReady && held.isExact;
+  }
+
+  /** The `basis` and the root, as three u32. Returns `undefined` while the tree or the store may lack a record. */
+  exactRootOf(partition: number, n: number): Uint8Array | undefined {
+    const isLost = this.node.store.lostRanges.some((range) => touchesPartition(range, partition));
+    if (isLost || !this.isTrusted(partition)) return undefined;
+    const writer = new ByteWriter(12);
+    for (const word of [this.basis, ...this.tree(partition, n).root()]) writer.u32(word);
+    return writer.view();
   }
 
   /** The caller must not modify the tree. It is empty if the partition is not held. */

@@ -20,7 +20,7 @@ import { encodeState } from "../../local/replica/join-states.ts";
 import type { StateSource } from "../../local/replica/merge-gate.ts";
 import type { SuspectStore } from "./suspect-store.ts";
 
-type NodeParts = NodeWith<"id" | "logger" | "store" | "data" | "nowMs">;
+type NodeParts = NodeWith<"id" | "logger" | "store" | "data" | "events" | "nowMs">;
 
 type Counters = { resurrections: number; withdrawn: number; discarded: number };
 
@@ -81,6 +81,7 @@ export class SuspectKeeper {
     if (rest.length === 0) writer.drop(batch, place, value);
     else writer.put(batch, place, value, encodeState(rest));
     this.counters.withdrawn++;
+    this.node.events.valueWithdrawn.tell();
     return writer.apply(batch, [place]);
   }
 
