@@ -7,6 +7,7 @@ import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { type ClusterProcess, withCluster, withDirectory } from "../harness/node-process.ts";
 import { ROOT } from "../harness/pages.ts";
 import { testUnless } from "../harness/skips.ts";
+import { until } from "../harness/until.ts";
 import { checkOut, lackingHistory } from "./program.ts";
 import { PREVIOUS_RELEASE as LAST } from "./releases.ts";
 
@@ -48,16 +49,22 @@ testUnless(lackingHistory(LAST))(
     }),
 );
 
-testUnless(lackingHistory(LAST))("the last member of the previous release leaves and exits", () =>
-  withDirectory(async (directory) => {
-    const released = await checkOut(LAST, join(directory, "release"));
-    const checkoutOf = (index: number) => (index === 3 ? released : ROOT);
-    const leave = async (cluster: ClusterProcess): Promise<void> => {
-      const ask = (path: string, init = {}) => fetch(`${cluster.url(0)}/v1/cluster/${path}`, init);
-      await untilAllUp(cluster);
-      expect((await ask("nodes/n4/leave", { method: "POST", body: "{}" })).status).toBe(202);
-      expect(await cluster.node(3).child.exited).toBe(0);
-    };
-    await withCluster(4, leave, { args: ["--partitions", "16"], checkoutOf });
-  }),
+testUnless(lackingHistory(LAST))(
+  "the last member of the previous release leaves and exits, and the cluster version rises",
+  () =>
+    withDirectory(async (directory) => {
+      const released = await checkOut(LAST, join(directory, "release"));
+      const checkoutOf = (index: number) => (index === 3 ? released : ROOT);
+      const leave = async (cluster: ClusterProcess): Promise<void> => {
+        const ask = (path: string, init = {}) =>
+          fetch(`${cluster.url(0)}/v1/cluster/${path}`, init);
+        const version = async () => (await (await ask("findings")).json()).clusterVersion;
+        await untilAllUp(cluster);
+        expect(await version()).toBe("0.14.0");
+        expect((await ask("nodes/n4/leave", { method: "POST", body: "{}" })).status).toBe(202);
+        await until("the version has risen", version, (found) => found === "0.15.0");
+        expect(await cluster.node(3).child.exited).toBe(0);
+      };
+      await withCluster(4, leave, { args: ["--partitions", "16"], checkoutOf });
+    }),
 );

@@ -7,6 +7,7 @@ import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { ROOT } from "../harness/pages.ts";
 import { until } from "../harness/until.ts";
 import { checkOut, lackingHistory } from "./program.ts";
+import { StrongWrites } from "./strong-writes.ts";
 import { testUnless } from "../harness/skips.ts";
 
 const NODES = [0, 1, 2];
@@ -218,20 +219,40 @@ async function checkCommands(programs: readonly string[], urls: readonly string[
     }
 }
 
-/** The two releases have one cluster version, so no feature waits for the upgrade. */
-async function expectNothingHeldBack(urls: readonly string[]): Promise<void> {
-  for (const url of urls) {
-    const { clusterVersion, findings, notes } = await ask(`${url}/v1/cluster/findings`);
-    expect(clusterVersion).toBe("0.14.0");
-    expect(JSON.stringify([findings, notes])).not.toMatch(/upgrade-unfinished|link-older/);
-    const list = [52, 13, 52];
+const findingsAt = (url: string) => ask(`${url}/v1/cluster/findings`);
+const isLinkOlder = async (url: string): Promise<boolean> =>
+  (await findingsAt(url)).notes.some(({ code }) => code === "link-older");
+
+/** A replacement keeps its duplicates only at the cluster version 0.14.0 or later. */
+async function expectFeaturesOfRelease(urls: readonly string[]): Promise<void> {
+  const list = [52, 13, 52];
+  for (const url of urls)
     expect(await ask(`${url}/v1/kv/linked/list`, "PATCH", { replace: list })).toEqual(list);
-  }
 }
 
-/** The linked cluster still runs the release. The addresses of its link change, and another bucket is linked. */
-async function changeLinks(url: string, farUrl: string): Promise<void> {
-  await run(ROOT, url, `link b --with ${farUrl} --yes`);
+/** Only n1 is upgraded. */
+async function expectHeldBack(cluster: ClusterProcess, farUrl: string): Promise<void> {
+  for (const command of ["status", "doctor"]) {
+    const text = (await run(ROOT, cluster.url(0), command, [0, 1])).replace(/\s+/g, " ");
+    expect(text).toContain("cluster version 0.14.0");
+    expect(text).toMatch(/stays at 0\.14\.0 until n[23] and n[23] are seen running 0\.15\.0/);
+  }
+  expect(await isLinkOlder(cluster.url(0))).toBe(false);
+  await expectFeaturesOfRelease([cluster.url(0), cluster.url(1), farUrl]);
+}
+
+/** The linked cluster still runs the release. */
+async function expectRisen(cluster: ClusterProcess, farUrl: string): Promise<void> {
+  for (const url of cluster.urls) {
+    const version = async () => (await findingsAt(url)).clusterVersion;
+    await until("the cluster version has risen", version, (found) => found === "0.15.0");
+  }
+  const url = cluster.url(0);
+  await until("the link is known to be older", () => isLinkOlder(url));
+  await expectFeaturesOfRelease([url, farUrl]);
+  const linked = await hutch(["link", "b", "--with", farUrl, "--yes", "--url", url]);
+  expect(linked.stderr.replace(/\s+/g, " ")).toContain("has an older cluster version");
+  // The addresses of the existing link may still change.
   const links = [`${farUrl},${farUrl.replace("127.0.0.1", "localhost")}`];
   await ask(`${url}/v1/buckets/linked`, "PATCH", { links });
   await checkLink([url, farUrl], "moved");
@@ -241,7 +262,10 @@ async function upgradeFar(cluster: ClusterProcess, far: ClusterProcess, replace:
   await far.kill(0, "SIGTERM");
   replace();
   await far.restart(0);
+  expect((await findingsAt(far.url(0))).clusterVersion).toBe("0.15.0");
+  await until("the link has the new version", async () => !(await isLinkOlder(cluster.url(0))));
   await checkLink([cluster.url(0), far.url(0)], "both");
+  await run(ROOT, cluster.url(0), `link b --with ${far.url(0)} --yes`);
 }
 
 async function printWarnings(processes: readonly NodeProcess[]): Promise<void> {
@@ -251,7 +275,7 @@ async function printWarnings(processes: readonly NodeProcess[]): Promise<void> {
 
 export function testRollingUpgrade(release: string, { hasTls = false } = {}): void {
   testUnless(lackingHistory(release))(
-    `a linked cluster of ${release} is upgraded node by node, and a node can go back`,
+    `a linked cluster of ${release} is upgraded under strong writes, and can go back until its version rises`,
     () =>
       withDirectory(async (directory) => {
         const released = await checkOut(release, join(directory, "released"));
@@ -266,10 +290,12 @@ export function testRollingUpgrade(release: string, { hasTls = false } = {}): vo
         };
         const cluster = await ClusterProcess.start(NODES.length, directory, options);
         const [keys, features] = [new Keys(cluster), new Features(cluster)];
+        const strong = new StrongWrites(cluster);
         let far: ClusterProcess | undefined;
         let [round, farProgram] = [0, released];
         const runAs = async (index: number, program: string): Promise<void> => {
           await cluster.kill(index, "SIGTERM");
+          await strong.expectProgress();
           programs[index] = program;
           await cluster.restart(index);
           await untilAllUp(cluster);
@@ -277,6 +303,7 @@ export function testRollingUpgrade(release: string, { hasTls = false } = {}): vo
           await keys.expectAll(index);
           await features.check();
           await checkLink([cluster.url(index), far!.url(0)], `round${round++}`);
+          await strong.expectProgress();
         };
         try {
           mkdirSync(join(directory, "far"));
@@ -289,24 +316,32 @@ export function testRollingUpgrade(release: string, { hasTls = false } = {}): vo
           await keys.write(0);
           await features.create();
           await features.check();
+          await strong.start();
 
           await runAs(0, ROOT);
           await checkCommands([ROOT, released], [cluster.url(0), cluster.url(1)]);
-          await expectNothingHeldBack([cluster.url(0), cluster.url(1), far.url(0)]);
+          await expectHeldBack(cluster, far.url(0));
           await compact(cluster, 0);
           await runAs(0, released);
 
           for (const index of NODES) await runAs(index, ROOT);
           await compact(cluster, 2);
           await keys.expectAll(2);
-          await changeLinks(cluster.url(0), far.url(0));
+          await expectRisen(cluster, far.url(0));
           await upgradeFar(cluster, far, () => (farProgram = ROOT));
-          await runAs(2, released);
+          await expect(runAs(2, released)).rejects.toThrow(
+            /its format 5 is newer than this program's 4; nothing was changed/,
+          );
+          programs[2] = ROOT;
+          await cluster.restart(2);
+          await untilAllUp(cluster);
+          await strong.expectProgress();
+          await strong.expectLinearizable();
         } catch (error) {
           await printWarnings(processes);
           throw error;
         } finally {
-          await Promise.all([cluster.stop(), far?.stop()]);
+          await Promise.all([strong.stop(), cluster.stop(), far?.stop()]);
         }
       }),
   );

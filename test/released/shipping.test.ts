@@ -12,7 +12,7 @@ import { testUnless } from "../harness/skips.ts";
 
 const VALUES = Array.from({ length: 1000 }, (_, key) => `${key} `.repeat(1500));
 
-/** A single current node would raise the cluster version if it had a new one, so the cluster begins with the release. */
+/** A single current node would raise the cluster version, so the cluster begins with the release. */
 testUnless(lackingHistory(RELEASE))(`${RELEASE} fills a current node, and is filled by one`, () =>
   withDirectory(async (directory) => {
     const released = { checkout: await checkOut(RELEASE, join(directory, "released")) };
