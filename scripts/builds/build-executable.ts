@@ -17,7 +17,6 @@ import { LOADED_BY_ADDRESS, MAIN } from "../../src/bun/own-files.ts";
 import { licenceTexts } from "./licences.ts";
 
 const root = join(import.meta.dir, "..", "..");
-const source = join(root, "src");
 
 /** Everything that Bun can make executables for, such as `bun-linux-x64-baseline` and `bun-darwin-arm64`. */
 const TARGET_PATTERN = /^bun-(linux|darwin|windows)-(x64|arm64)(-baseline|-modern)?(-musl)?$/;
@@ -28,6 +27,8 @@ export interface ExecutableOptions {
   readonly target?: string;
   /** Compiles the program to machine code, which Bun can do only for this machine. */
   readonly isAot?: boolean;
+  /** Whose source is built; this one without it. */
+  readonly checkout?: string;
 }
 
 /**
@@ -38,10 +39,10 @@ const FOR_THE_JIT = { minify: true, splitting: true, bytecode: true } as const;
 
 /** Returns the size of the file. Rejects with what the bundler complains of. */
 export async function buildExecutable(options: ExecutableOptions): Promise<number> {
-  const { outfile, target, isAot = false } = options;
+  const { outfile, target, isAot = false, checkout = root } = options;
   if (isAot && target !== undefined)
     throw new Error("Cannot combine --aot with --target: run the build on a machine of that kind");
-  const file = resolve(outfile);
+  const [file, source] = [resolve(outfile), join(checkout, "src")];
   mkdirSync(dirname(file), { recursive: true });
   // The bundler names the program inside by the file, and may leave files beside it.
   const folder = mkdtempSync(join(dirname(file), ".build-"));

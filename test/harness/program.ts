@@ -2,6 +2,7 @@
  * The program that tests and drills start as a process: the executable that `TESTED_PROGRAM` names, or else the source.
  * The runner sets that variable (`scripts/test-run/builds.ts`). The program ends with the process that started it.
  */
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 const ROOT = join(import.meta.dir, "..", "..");
@@ -13,10 +14,18 @@ export interface HutchProgram {
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
+/** Not in `dist`, where the executable of a checkout may be older than its source. */
+export const executableIn = (checkout: string): string => join(checkout, "tested-program", "hutch");
+
+function executableOf(checkout: string): string | undefined {
+  if (checkout === ROOT) return process.env["TESTED_PROGRAM"];
+  return existsSync(executableIn(checkout)) ? executableIn(checkout) : undefined;
+}
+
 /** Of this checkout, or of another one. With modules to preload, it is always the source. */
 export function hutchProgram(checkout = ROOT, preloads: readonly string[] = []): HutchProgram {
-  const executable = process.env["TESTED_PROGRAM"];
-  if (checkout === ROOT && executable && preloads.length === 0)
+  const executable = executableOf(checkout);
+  if (executable && preloads.length === 0)
     return {
       words: [executable],
       environment: { BUN_BE_BUN: undefined, BUN_OPTIONS: "--no-orphans" },

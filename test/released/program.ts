@@ -13,12 +13,20 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { buildExecutable } from "../../scripts/builds/build-executable.ts";
 import { THRESHOLD_VARIABLE } from "../../src/cli/console/threshold-factor.ts";
 import { ROOT } from "../harness/pages.ts";
+import { executableIn } from "../harness/program.ts";
 import type { WhyNot } from "../harness/skips.ts";
 
 /** The releases whose WebAssembly kernels have to be built. Later ones have them in `src`. */
 const BUILDS_KERNELS: readonly string[] = ["97ae4f1", "1f0a7ed", "27fe801"];
+
+/**
+ * 0.13.0 and 0.14.0, which a test run starts dozens of times. An executable starts with less than half of the CPU time,
+ * and its build takes as much as five starts save.
+ */
+const COMPILED: readonly string[] = ["5e5bf1c", "04587a6"];
 
 type Constant = readonly [file: string, name: string];
 
@@ -46,7 +54,7 @@ export function lackingHistory(commit: string, root = ROOT): WhyNot {
 
 /**
  * Returns a checkout from which `hutch` can run. All files of a test run share one, so no test may write
- * to it. Without the runner, the checkout is made in `directory`.
+ * to it. Without the runner, the checkout is made in `directory`, and runs from its source.
  */
 export async function checkOut(commit: string, directory: string): Promise<string> {
   const builds = process.env["TEST_BUILDS"];
@@ -55,7 +63,10 @@ export async function checkOut(commit: string, directory: string): Promise<strin
   if (existsSync(shared)) return shared;
   const unfinished = mkdtempSync(`${shared}-`);
   try {
-    renameSync(await extract(commit, unfinished), shared);
+    const checkout = await extract(commit, unfinished);
+    if (COMPILED.includes(commit))
+      await buildExecutable({ checkout, outfile: executableIn(checkout) });
+    renameSync(checkout, shared);
   } catch (error) {
     rmSync(unfinished, { recursive: true, force: true });
     // Another process may have finished first.
