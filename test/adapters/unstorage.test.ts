@@ -1,5 +1,4 @@
 /** `hutch/unstorage` in a storage, on a whole node in this process. */
-// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createStorage } from "unstorage";
 import hutchDriver from "../../src/adapters/unstorage.ts";
@@ -7,12 +6,12 @@ import {
   type LocalNode,
   makeSiblingBucket,
   NODE_URL,
-  startLocalNode,
+  startVirtualNode,
 } from "../client/local-node.ts";
 
 let node: LocalNode;
 beforeAll(async () => {
-  node = await startLocalNode();
+  node = await startVirtualNode();
 });
 afterAll(() => node.close());
 

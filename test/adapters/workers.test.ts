@@ -1,5 +1,4 @@
 /** `hutch/workers`: every call of a KV namespace, on a whole node in this process. */
-// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { KvNamespace } from "../../src/adapters/workers.ts";
 import { HutchClient } from "../../src/client/index.ts";
@@ -7,13 +6,13 @@ import {
   type LocalNode,
   makeSiblingBucket,
   NODE_URL,
-  startLocalNode,
+  startVirtualNode,
 } from "../client/local-node.ts";
 
 let node: LocalNode;
 let client: HutchClient;
 beforeAll(async () => {
-  node = await startLocalNode();
+  node = await startVirtualNode();
   client = new HutchClient({ urls: [NODE_URL], fetch: node.send });
 });
 afterAll(() => node.close());

@@ -1,11 +1,10 @@
 /** Somebody who was let in and goes on and on: what a token began ends soon after the token does. */
-// Needs real time.
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "bun:test";
 import { Access } from "../../src/http/gate/access.ts";
 import { TokenTable } from "../../src/http/tokens/token-table.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "../http/fixture.ts";
-import { until } from "../harness/until.ts";
+import { passTurns } from "../support/pass-turns.ts";
 import { TurnClock } from "../support/fakes/turn-clock.ts";
 import { bearer, entry } from "./closed-node.ts";
 
@@ -67,8 +66,6 @@ const ENDS: readonly [string, typeof GUEST, (scene: Scene) => void, number, stri
 /** A record, and as much behind it as an import reads before it takes the first. */
 const FIRST_LINES = `{"key":"a","value":"1"}\n${"\n".repeat(128 * 1024)}`;
 
-const settle = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 20));
-
 /** A body that is sent by hand. */
 function slowBody(): { body: ReadableStream<Uint8Array>; say(text: string): void; end(): void } {
   let controller: ReadableStreamDefaultController<Uint8Array>;
@@ -90,8 +87,7 @@ describe.each(ENDS)("a token that %s", (_, guest, change, status, code) => {
     const { body, say } = slowBody();
     const answer = f.send("POST /v1/import/demo", body, bearer("guest"));
     say(FIRST_LINES);
-    await until("the first record is stored", () => f.spy.writeCount > 0);
-    await settle();
+    await passTurns();
     expect(f.spy.writeCount).toBe(1);
     change(f);
     f.clock.advance(1000);
@@ -108,7 +104,7 @@ describe.each(ENDS)("a token that %s", (_, guest, change, status, code) => {
       say("{");
       return f.send(line, body, bearer("guest"));
     });
-    await settle();
+    await passTurns();
     change(f);
     f.clock.advance(1000);
     for (const answer of bodies) await problemOf(await answer, status, code);
@@ -143,7 +139,7 @@ describe.each(ENDS)("a token that %s", (_, guest, change, status, code) => {
       value: "x",
     }));
     const answer = f.send("POST /v1/batch", JSON.stringify({ ops }), bearer("guest"));
-    await settle();
+    await passTurns();
     change(f);
     f.clock.advance(1000);
     open();
@@ -159,7 +155,7 @@ test("other tokens go on, and so does one that was given again as it was", async
   const { body, say, end } = slowBody();
   const answer = f.send("POST /v1/import/demo", body, bearer("boss"));
   say(FIRST_LINES);
-  await settle();
+  await passTurns();
   f.access.replace(new TokenTable([BOSS]));
   f.clock.advance(1000);
   say('{"key":"b","value":"2"}\n');

@@ -1,11 +1,10 @@
-// Needs real time.
 import { expect, test } from "bun:test";
 import { HutchClient } from "../../src/client/index.ts";
 import { cut } from "./fake-world.ts";
-import { startLocalNode } from "./local-node.ts";
+import { startVirtualNode } from "./local-node.ts";
 
 test("an add whose response is lost writes one key, once", async () => {
-  const node = await startLocalNode();
+  const node = await startVirtualNode();
   let writeCount = 0;
   const lossy = async (url, request) => {
     const response = await node.send(url, request);

@@ -1,12 +1,11 @@
 /** Arguments that only JavaScript can pass. */
-// Needs real time.
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { Readable } from "node:stream";
 import { type Bucket, HutchClient, ValueError, text } from "../../src/client/index.ts";
 import { KvNamespace } from "../../src/adapters/workers.ts";
 import { Client } from "../../src/client/client.ts";
 import { hutchDriver } from "../../src/adapters/unstorage.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
+import { type LocalNode, NODE_URL, startVirtualNode } from "./local-node.ts";
 
 let node: LocalNode;
 
@@ -16,7 +15,7 @@ function clientOf(warnings: string[] = []): HutchClient {
 }
 
 beforeAll(async () => {
-  node = await startLocalNode("always");
+  node = await startVirtualNode();
   await clientOf().ensure({ b: { strong: true, ttl: "1h" } });
 });
 afterAll(() => node.close());

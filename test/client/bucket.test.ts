@@ -1,5 +1,4 @@
 /** Handles on buckets of a whole node in this process. */
-// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { z } from "zod";
 import {
@@ -12,11 +11,11 @@ import {
   json,
   text,
 } from "../../src/client/index.ts";
-import { type LocalNode, NODE_URL, makeSiblingBucket, startLocalNode } from "./local-node.ts";
+import { type LocalNode, NODE_URL, makeSiblingBucket, startVirtualNode } from "./local-node.ts";
 
 let node: LocalNode;
 beforeAll(async () => {
-  node = await startLocalNode();
+  node = await startVirtualNode();
   await makeSiblingBucket(node.send, "sets");
 });
 afterAll(() => node.close());

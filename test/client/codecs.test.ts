@@ -1,15 +1,14 @@
 /** What is read can be written back: bytes come back equal, or the call fails. Nothing is replaced or dropped on the way. */
-// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { utf8 } from "../../src/base/bytes.ts";
 import { type Codec, HutchClient, ValueError, json, text } from "../../src/client/index.ts";
 import { headerOfText, textOfHeader } from "../../src/client/wire/wire.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
+import { type LocalNode, NODE_URL, startVirtualNode } from "./local-node.ts";
 
 let node: LocalNode;
 beforeAll(async () => {
-  node = await startLocalNode();
+  node = await startVirtualNode();
 });
 afterAll(() => node.close());
 const bucketOf = <Value>(codec: Codec<Value>) =>

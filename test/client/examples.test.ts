@@ -1,5 +1,4 @@
 /** The examples of applications, on a whole node in this process. */
-// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Hono } from "hono";
 import worker from "../../examples/edge-worker.ts";
@@ -9,12 +8,12 @@ import { avatar } from "../../examples/shop/avatar.ts";
 import { hutchDriver } from "../../examples/unstorage-driver.ts";
 import { env, KvNamespace } from "../../examples/workers-kv.ts";
 import { HutchClient, text } from "../../src/client/index.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
+import { type LocalNode, NODE_URL, startVirtualNode } from "./local-node.ts";
 
 let node: LocalNode;
 let client: HutchClient;
 beforeAll(async () => {
-  node = await startLocalNode();
+  node = await startVirtualNode();
   client = new HutchClient({ urls: [NODE_URL], fetch: node.send });
 });
 afterAll(() => node.close());

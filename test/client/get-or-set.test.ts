@@ -1,12 +1,11 @@
 /** `getOrSet` with loaders that give nothing or are aborted, and with a node that hangs. The model test has its races. */
-// Needs real time.
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { HutchClient, type Platform, text } from "../../src/client/index.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { clientBeside } from "../support/client-beside.ts";
 import { FakeWorld, never, refuse, reply } from "./fake-world.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
+import { type LocalNode, NODE_URL, startVirtualNode } from "./local-node.ts";
 
 const BUCKETS = {
   plain: {},
@@ -20,7 +19,7 @@ const clientOf = (platform: Partial<Platform> = {}): HutchClient =>
   new HutchClient({ urls: [NODE_URL], fetch: node.send, coalesce: true, platform });
 
 beforeAll(async () => {
-  node = await startLocalNode("always");
+  node = await startVirtualNode();
   await clientOf().ensure(BUCKETS);
 });
 afterAll(() => node.close());

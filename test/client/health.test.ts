@@ -1,5 +1,4 @@
 /** Probes, hedged reads and early retries, in virtual time. */
-// Needs real time.
 import { expect, test } from "bun:test";
 import { SLOW_MS_MIN } from "../../src/client/transport/attempts.ts";
 import { HutchClient, type HutchClientOptions } from "../../src/client/index.ts";
@@ -101,7 +100,7 @@ test("a blocked event loop causes no hedge, no probe and no timeout", async () =
   const { world, nodes, bucket } = twoNodes({ timeoutMs: 2000, concurrency: 1 });
   nodes.delayMs = 11_010;
   const calls = Promise.all([1, 2, 3, 4].map((i) => bucket.get(`k${i}`)));
-  await Bun.sleep(1);
+  await Bun.sleep(0);
   [nodes.delayMs, world.nowMs] = [0, 11_000];
   await world.run(calls);
   expect(world.sent).toHaveLength(4);

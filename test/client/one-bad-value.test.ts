@@ -1,13 +1,12 @@
 /** One value that cannot be read takes no others along: in a list and in a batch it fails alone. */
-// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { HutchClient, ValueError, json, text } from "../../src/client/index.ts";
-import { type LocalNode, NODE_URL, makeSiblingBucket, startLocalNode } from "./local-node.ts";
+import { type LocalNode, NODE_URL, makeSiblingBucket, startVirtualNode } from "./local-node.ts";
 
 let node: LocalNode;
 let client: HutchClient;
 beforeAll(async () => {
-  node = await startLocalNode();
+  node = await startVirtualNode();
   client = new HutchClient({ urls: [NODE_URL], fetch: node.send });
 });
 afterAll(() => node.close());

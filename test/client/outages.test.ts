@@ -1,5 +1,4 @@
 /** A node that restarts or stays down, and a load balancer with a node that hangs, in virtual time. */
-// Needs real time.
 import { expect, test } from "bun:test";
 import { HutchClient } from "../../src/client/index.ts";
 import { type Answer, FakeWorld, never, problem, refuse, reply } from "./fake-world.ts";

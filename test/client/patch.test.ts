@@ -1,13 +1,12 @@
 /** `patch` of a handle: values that merge by themselves, with the codec of the handle, in one request and in batches. */
-// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { HutchClient, SiblingsError, text } from "../../src/client/index.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
+import { type LocalNode, NODE_URL, startVirtualNode } from "./local-node.ts";
 
 let node: LocalNode;
 let client: HutchClient;
 beforeAll(async () => {
-  node = await startLocalNode();
+  node = await startVirtualNode();
   client = new HutchClient({ urls: [NODE_URL], fetch: (url, init) => node.send(url, init) });
 });
 afterAll(() => node.close());

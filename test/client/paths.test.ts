@@ -1,4 +1,3 @@
-// Needs real time.
 import { test } from "bun:test";
 import { CLIENT_PATH_SCENES } from "./client-path.scenes.ts";
 import { FAILOVER_RULE_SCENES } from "./failover-rule.scenes.ts";

@@ -1,11 +1,10 @@
 /** The error of an uncertain write has the key with which a repeat of its call is the same write. */
-// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { hutchDriver } from "../../src/adapters/unstorage.ts";
 import { type Bucket, HutchClient, RequestError, type Send } from "../../src/client/index.ts";
 import { REPEAT_ADVICE } from "../../src/base/text/repeat-advice.ts";
 import { type Answer, FakeWorld, cut, never, problem, reply } from "./fake-world.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
+import { type LocalNode, NODE_URL, startVirtualNode } from "./local-node.ts";
 
 type Call = (bucket: Bucket<unknown>, options?: { idempotencyKey: string }) => Promise<unknown>;
 
@@ -27,7 +26,7 @@ const errorOf = (call: Promise<unknown>): Promise<RequestError> =>
 
 let node: LocalNode;
 let nameCount = 0;
-beforeAll(async () => void (node = await startLocalNode("always")));
+beforeAll(async () => void (node = await startVirtualNode()));
 afterAll(() => node.close());
 
 /** While `line.isCut`, the node applies writes, and their responses are lost. */

@@ -1,8 +1,7 @@
 /** Tasks that share a handle: their read-modify-writes conflict, and the writes after one read do not. */
-// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type Bucket, HutchClient, type Send, text } from "../../src/client/index.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
+import { type LocalNode, NODE_URL, startVirtualNode } from "./local-node.ts";
 
 let node: LocalNode;
 let keyCount = 0;
@@ -11,7 +10,7 @@ const clientOf = (fetch: Send = node.send): HutchClient =>
   new HutchClient({ urls: [NODE_URL], fetch });
 
 beforeAll(async () => {
-  node = await startLocalNode("always");
+  node = await startVirtualNode();
   await clientOf().ensure({ strong: { strong: true }, cache: { cache: { bytesMax: 1 << 20 } } });
 });
 afterAll(() => node.close());

@@ -1,5 +1,4 @@
 /** On a slow line, a call takes longer instead of failing. A call that nothing moves for still fails in time. */
-// Needs real time.
 import { expect, test } from "bun:test";
 import { encodeGroup } from "../../src/base/encoding/batch-groups.ts";
 import { HutchClient, type HutchClientOptions, bytes } from "../../src/client/index.ts";

@@ -1,5 +1,4 @@
 /** The client's cache for reads with `maxStalenessMs`. `test/simulator/reads/staleness.test.ts` checks the bound itself. */
-// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { KvNamespace } from "../../src/adapters/workers.ts";
 import {
@@ -8,7 +7,7 @@ import {
 } from "../../src/base/collections/recent-reads.ts";
 import { HutchClient, type HutchClientOptions, bytes } from "../../src/client/index.ts";
 import { type Answer, FakeWorld, cut, never, problem, reply } from "./fake-world.ts";
-import { type LocalNode, NODE_URL, makeSiblingBucket, startLocalNode } from "./local-node.ts";
+import { type LocalNode, NODE_URL, makeSiblingBucket, startVirtualNode } from "./local-node.ts";
 
 const FRESH = { "X-Age": "0ms" };
 
@@ -29,7 +28,7 @@ test("concurrent reads share one request, and a key in use is refreshed before i
   expect([await flags.get("k"), world.sent.length]).toEqual([1, 1]);
   world.nowMs = 800;
   expect(await flags.get("k")).toBe(1);
-  await Bun.sleep(1);
+  await Bun.sleep(0);
   expect([await flags.get("k"), world.sent.length]).toEqual([2, 2]);
   expect(await flags.get("k", { maxStalenessMs: 0 })).toBe(3);
   expect(world.sent[2]!.headers.get("X-Max-Staleness")).toBeNull();
@@ -41,7 +40,7 @@ test("a failed refresh is not repeated, and a read after the bound gets the erro
   );
   await flags.get("k");
   world.nowMs = 900;
-  for (let i = 0; i < 3; i++) expect([await flags.get("k"), await Bun.sleep(1)][0]).toBe(1);
+  for (let i = 0; i < 3; i++) expect([await flags.get("k"), await Bun.sleep(0)][0]).toBe(1);
   expect(world.sent).toHaveLength(2);
   world.nowMs = 1001;
   await expect(flags.get("k")).rejects.toMatchObject({ code: "forbidden" });
@@ -117,7 +116,7 @@ test.each([-1, NaN, Infinity, "1s"])("the bound %p is refused", async (maxStalen
 });
 
 let node: LocalNode;
-beforeAll(async () => void (node = await startLocalNode()));
+beforeAll(async () => void (node = await startVirtualNode()));
 afterAll(() => node.close());
 const clientOfNode = () => new HutchClient({ urls: [NODE_URL], fetch: node.send, token: "own" });
 const HOUR = { maxStalenessMs: 3_600_000 };

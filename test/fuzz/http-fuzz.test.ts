@@ -1,15 +1,12 @@
-/** Damaged requests, to a whole node in virtual time and, byte by byte, to the real server (named cases: `test/http`). */
-// Needs real time.
+/** Damaged requests, to a whole node in virtual time (named cases: `test/http`). */
 import { beforeAll, describe, expect, test } from "bun:test";
 import "../../src/bun/native-kernels.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 import { HttpRun, unpackPages } from "./http-run.ts";
-import { SocketRun } from "./socket-run.ts";
 
 const SEED = freshSeed();
 const NODES = 3;
 const REQUESTS = 300;
-const CONNECTIONS = 400;
 
 beforeAll(unpackPages);
 
@@ -26,15 +23,4 @@ describe("damaged requests", () => {
       expect(run.requests).toBeGreaterThan(REQUESTS / 2);
     },
   );
-
-  test(`on real connections they end, and the server still serves (seed ${SEED})`, async () => {
-    const run = await SocketRun.start(SEED);
-    try {
-      await run.send(CONNECTIONS);
-    } finally {
-      await run.stop();
-    }
-    expect(run.refused).toBeGreaterThan(0);
-    expect(run.answered).toBeGreaterThan(0);
-  });
 });

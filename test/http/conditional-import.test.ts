@@ -1,8 +1,7 @@
 /** Records with `ifMatch`, imported into a whole node in this process. */
-// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { HutchClient, text } from "../../src/client/index.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "../client/local-node.ts";
+import { type LocalNode, NODE_URL, startVirtualNode } from "../client/local-node.ts";
 
 const KINDS = {
   ordinary: {},
@@ -14,7 +13,7 @@ const KINDS = {
 let node: LocalNode;
 let client: HutchClient;
 beforeAll(async () => {
-  node = await startLocalNode("always");
+  node = await startVirtualNode();
   client = new HutchClient({ urls: [NODE_URL], fetch: node.send });
   await client.ensure(KINDS);
 });

@@ -2,16 +2,15 @@
  * Every route on data with every known option, as a header and as a parameter. Each cell is obeyed, refused, named in
  * `X-Ignored`, or listed here as harmless.
  */
-// Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { parametersOf } from "../../src/http/exchange/option-rule.ts";
 import { OPTION_HEADERS } from "../../src/http/request/option-names.ts";
 import { ROUTES } from "../../src/http/routes.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "../client/local-node.ts";
+import { type LocalNode, NODE_URL, startVirtualNode } from "../client/local-node.ts";
 
 let node: LocalNode;
 beforeAll(async () => {
-  node = await startLocalNode();
+  node = await startVirtualNode();
 });
 afterAll(() => node.close());
 

@@ -1,17 +1,16 @@
 /** Options that a route does not take, case by case. `test/http/every-option.test.ts` walks all routes. */
-// Needs real time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { BATCH_TYPE, decodeGroup, encodeGroup } from "../../src/base/encoding/batch-groups.ts";
 import { ROUTES } from "../../src/http/routes.ts";
 import { loggerTo } from "../../src/ports/logger.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
-import { type LocalNode, NODE_URL, startLocalNode } from "../client/local-node.ts";
+import { type LocalNode, NODE_URL, startVirtualNode } from "../client/local-node.ts";
 import { formed } from "../support/sim-requests.ts";
 import { fixture } from "./fixture.ts";
 
 let node: LocalNode;
 beforeAll(async () => {
-  node = await startLocalNode();
+  node = await startVirtualNode();
 });
 afterAll(() => node.close());
 

@@ -1,4 +1,3 @@
-// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";

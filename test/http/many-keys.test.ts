@@ -1,9 +1,9 @@
-// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";
 import { PUT } from "../harness/parts/one-node.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "./fixture.ts";
+import { passTurns } from "../support/pass-turns.ts";
 
 const JSON_TYPE = { "Content-Type": "application/json" };
 const NDJSON = { Accept: "application/x-ndjson" };
@@ -215,7 +215,7 @@ describe("batch", () => {
       value: String(i),
     }));
     const answer = f.send("POST /v1/batch", JSON.stringify({ ops }), JSON_TYPE);
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    await passTurns();
     expect(f.spy.writesInFlightMax).toBe(64);
     open();
     const { results } = await jsonOf(await answer);
@@ -569,7 +569,7 @@ describe("export and import", () => {
     let open = (): void => undefined;
     f.spy.writeGate = new Promise((resolve) => (open = resolve));
     const answer = f.send("POST /v1/import/demo?mode=write", body);
-    await new Promise((resolve) => setTimeout(resolve, 30));
+    await passTurns();
     expect(f.spy.writesInFlight).toBe(64);
     // What the stream has made is what its buffers hold, not the whole input.
     expect(sent).toBeLessThan(10_000);

@@ -1,5 +1,4 @@
 /** The advice of docs/reference/rest.md for a batch whose operations have failed. */
-// Needs real time.
 import { expect, test } from "bun:test";
 import { formed } from "../support/sim-requests.ts";
 

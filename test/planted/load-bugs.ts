@@ -74,12 +74,14 @@ export const LOAD: readonly PlantedBug[] = [
     "if (request.isOnlyForSmall)",
     "if (false)",
   ),
-  ofCrowds(
+  bugOfTest(
     "crowd-in-one-turn",
     "Calls that end at once take none of the budget.",
-    "http/gate/heavy-calls.ts",
-    "turn.spentMs <= TURN_MS_MAX",
-    "true",
+    [
+      "http/gate/heavy-turns.test.ts",
+      "expensive reads that wait for nothing are spread over turns",
+    ],
+    ["http/gate/heavy-calls", "turn.spentMs <= TURN_MS_MAX", "true"],
   ),
   ofCrowds(
     "budget-stays-small",

@@ -99,6 +99,7 @@ function unstorageInterface(covers: readonly string[], driverOf: (at: Place) => 
 const optionsOf = ({ url, site }: Place) => ({
   urls: [url],
   fetch: site.fetch,
+  platform: site.platform,
   coalesce: true,
   retries: 0,
 });

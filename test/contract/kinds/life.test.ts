@@ -1,5 +1,4 @@
 /** The life of a bucket of each kind: new properties under load, deletion and reuse, a full disk, and a restore. */
-// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { HutchClient, type Sibling, text } from "../../../src/client/index.ts";
 import type { RestoreMode } from "../../../src/administration/restore.ts";
@@ -239,7 +238,11 @@ describe.each([1, 3])("%d nodes", (nodes) => {
   test("follower: a client resolves siblings, although it cannot write them back", async () => {
     const site = new Site("resolve", nodes, "follower");
     await site.arrange(site.at, (origin) => VALUES.siblings.write(origin, "key"));
-    const client = new HutchClient({ urls: [site.at.url], fetch: site.fetch });
+    const client = new HutchClient({
+      urls: [site.at.url],
+      fetch: site.fetch,
+      platform: site.platform,
+    });
     const resolve = (siblings: readonly Sibling<string>[]) =>
       siblings.map(({ value }) => value).join();
     expect(await client.bucket("follower", { codec: text(), resolve }).get("key")).toBe(

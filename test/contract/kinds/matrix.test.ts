@@ -1,5 +1,4 @@
 /** Every kind of bucket and of value through every interface, on one node and on three. */
-// Needs real time.
 import { describe, expect, test } from "bun:test";
 import { BUCKET_NAMES } from "./buckets.ts";
 import { CELLS, outcomeAt } from "./cells.ts";

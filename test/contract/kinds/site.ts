@@ -8,6 +8,7 @@ import "../../../src/bun/native-kernels.ts";
 import { RespConnection } from "../../../src/redis/connection/resp-connection.ts";
 import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
+import { standingPlatform } from "../../support/fakes/clock-platform.ts";
 import { LinkedClusters } from "../../support/linked-clusters.ts";
 import { BUCKETS, type BucketName, isLinked } from "./buckets.ts";
 
@@ -28,6 +29,8 @@ export interface Place {
 export class Site {
   readonly clusters: LinkedClusters;
   readonly at: Place;
+  /** For hutch's own clients. */
+  readonly platform = standingPlatform();
   #turn = 0;
 
   /** Has one bucket, named after its kind by default. A second cluster runs only where the kind is linked. */

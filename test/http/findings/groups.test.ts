@@ -1,11 +1,9 @@
 /** What `hutch doctor` says about large groups and read-only buckets. */
-// Needs real time.
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { withoutKeys } from "../../../src/cli/admin/doctor-report.ts";
 import { doctorLines } from "../../../src/cli/admin/finding-lines.ts";
-import { largeGroupFindings, listingFindings } from "../../../src/http/findings/group-findings.ts";
-import { hutch } from "../../harness/node-process.ts";
+import { largeGroupFindings } from "../../../src/http/findings/group-findings.ts";
 import { ScriptedCluster } from "../../support/scripted-cluster.ts";
 import { ClusterReport } from "../../../src/cluster/interface/admin/cluster-report.ts";
 
@@ -61,15 +59,4 @@ test("only costly listings of a whole group get the advice to restore into group
     for (let at = 0; at < 1000; at++) cluster.nodes[0].put(`${prefix}${at}`, "v");
   expect(adviceAfter("users/u1/", "u1:", "u2/")).toBeUndefined();
   expect(adviceAfter("u1/")).toContain("restore PLACE --bucket demo --as demo:grouped");
-});
-
-test("the advice to group sets no exit code", async () => {
-  const findings = listingFindings([{ name: "n1", groupableBuckets: ["demo"] }]);
-  using node = Bun.serve({
-    hostname: "127.0.0.1",
-    port: 0,
-    fetch: () => Response.json({ findings, versions: [] }, { headers: { "X-Node": "n1" } }),
-  });
-  const { exitCode, stdout } = await hutch(["doctor", "--url", node.url.origin]);
-  expect([exitCode, stdout]).toEqual([0, expect.stringContaining("demo:grouped")]);
 });

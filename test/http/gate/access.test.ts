@@ -1,5 +1,4 @@
 /** Tokens, roles, places, rates, and what is written about them. */
-// Needs real time.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createHash } from "node:crypto";
 import { describe, expect, spyOn, test } from "bun:test";
@@ -17,6 +16,8 @@ import { KvSpy } from "../../support/kv-spy.ts";
 import { createApp } from "../../../src/http/app.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
 import { fixture, jsonOf, problemOf } from "../fixture.ts";
+import { standingPlatform } from "../../support/fakes/clock-platform.ts";
+import { passTurns } from "../../support/pass-turns.ts";
 
 const digest = (text: string): Uint8Array => createHash("sha256").update(text).digest();
 const bearer = (token: string) => ({ Authorization: `Bearer ${token}` });
@@ -524,7 +525,9 @@ describe("a client behind a global fetch that adds the current user's token", ()
       const headers = { ...bearer(tokenOf(user.getStore()!)), ...init.headers };
       return app.fetch(new Request(url, { ...init, headers }));
     });
-    const bucket = new HutchClient({ urls: ["http://localhost:7001"], ...options }).bucket("demo");
+    const platform = standingPlatform();
+    const urls = ["http://localhost:7001"];
+    const bucket = new HutchClient({ urls, platform, ...options }).bucket("demo");
     await user.run("ann", () => bucket.put("k", "of ann"));
     /** The distinct outcomes of Bob's calls, each of which begins right after one of Ann's. */
     const ofBob = async (call: () => Promise<unknown>) => {
@@ -536,7 +539,7 @@ describe("a client behind a global fetch that adds the current user's token", ()
     const computed = () => {
       const pageOf = (name: string) =>
         user.run(name, () =>
-          bucket.getOrSet("page", async () => (await Bun.sleep(5), `of ${name}`), {
+          bucket.getOrSet("page", async () => (await passTurns(), `of ${name}`), {
             onError: () => undefined,
           }),
         );

@@ -7,7 +7,6 @@ import { Admission } from "../../../src/http/gate/admission.ts";
 import { HEAVY_WAITING_MAX } from "../../../src/http/gate/heavy-calls.ts";
 import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 import { ScriptedCluster } from "../../support/scripted-cluster.ts";
-import { NODE_URL, startLocalNode } from "../../client/local-node.ts";
 import { WAITING_SCENES } from "./waiting-scenes.ts";
 import type { Scenes } from "../../planted/scenes.ts";
 
@@ -154,21 +153,6 @@ export const CROWD_SCENES = {
           new RegExp(`heavy_call_seconds_total.bucket="${bucket}"`),
         );
       }
-    }
-  },
-  async "expensive reads that wait for nothing are spread over turns"() {
-    const node = await startLocalNode();
-    const send = (init = {}) => node.send(`${NODE_URL}/v1/kv/demo/k`, init);
-    try {
-      await send({ method: "PUT", body: "x".repeat(400_000) });
-      await send();
-      await new Promise(setImmediate);
-      let endedCount = 0;
-      const inOneTurn = new Promise<number>((resolve) => setImmediate(() => resolve(endedCount)));
-      await Promise.all(times(50, () => send().then(({ ok }) => (endedCount += Number(ok)))));
-      same([(await inOneTurn) <= 6, endedCount], [true, 50]);
-    } finally {
-      await node.close();
     }
   },
   "a coordinator turns a large rewrite back before it runs the command"() {

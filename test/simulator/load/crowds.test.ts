@@ -1,4 +1,3 @@
-// Needs real time.
 import { test } from "bun:test";
 import { CROWD_SCENES } from "./crowd.scenes.ts";
 

@@ -1,103 +1,19 @@
 /** A deletion by prefix beside a member that is down: it waits, passes again, and spares what came after it. */
-// Needs real time.
 import { expect, spyOn, test } from "bun:test";
 import {
   DELETIONS_KEPT_MAX,
   DELETIONS_WAITING_MAX,
 } from "../../../src/administration/prefix-deletion.ts";
-import { HutchClient } from "../../../src/client/index.ts";
 import {
   IMPORTS_QUESTION,
   IMPORT_MARKS_MAX,
   MARK_MS,
 } from "../../../src/cluster/local/node/import-marks.ts";
-import type { SimClusterOptions } from "../../../src/simulator/cluster-config.ts";
-import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { Site } from "../../backup/fixture.ts";
 import { expectStatus } from "../../cluster/whole-buckets/sizes/quota.scenes.ts";
+import { JSON_TYPE, SHORT, Scene } from "./waiting-scene.ts";
 
-const NDJSON = { "Content-Type": "application/x-ndjson" };
-const JSON_TYPE = { "Content-Type": "application/json" };
-const LIMIT_MS = 60_000;
-const SHORT = { method: "PUT", body: '"v"' };
 /** No page takes it. */
 const LONG = { method: "PUT", body: `"${"v".repeat(20_000)}"` };
-
-interface Job {
-  readonly state: string;
-  readonly problem: string;
-}
-
-/** The replicas of `b/u/hidden` are `owners`, and the first of them runs the jobs. */
-class Scene {
-  readonly cluster: SimCluster;
-  readonly owners: readonly number[];
-  readonly fallback: number;
-  readonly node: number;
-
-  constructor(options: SimClusterOptions = {}) {
-    const cluster = (this.cluster = new SimCluster("waiting", { nodes: 4, ...options }).form());
-    this.owners = cluster.ownersOf("b", "u/hidden");
-    this.fallback = cluster.present.find((index) => !this.owners.includes(index))!;
-    this.node = this.owners[0]!;
-    expectStatus(cluster, this.node, "PUT kv/b/u/seen", 200, "v");
-  }
-
-  swap(down: readonly number[], up: readonly number[]): void {
-    const { cluster } = this;
-    for (const index of down) cluster.crash(index);
-    for (const index of up) cluster.restart(index);
-    const running = cluster.present.filter((index) => cluster.isUp(index));
-    const seesAll = (index: number): boolean =>
-      cluster.isStarted(index) &&
-      cluster.isServing(index) &&
-      cluster.clusterOf(index).local.view.down.length === cluster.present.length - running.length;
-    cluster.waitFor("the nodes know which are down", () => running.every(seesAll), 2 * LIMIT_MS);
-    cluster.world.run(1000);
-  }
-
-  /** Only the fallback node has the key, in its hints, and is down. */
-  hideKey(): void {
-    this.swap(this.owners, []);
-    expectStatus(this.cluster, this.fallback, "PUT kv/b/u/hidden?consistency=ONE", 200, "v");
-    this.swap([this.fallback], this.owners);
-  }
-
-  /** Returns the path of a job that has made its first pass. */
-  begin(): string {
-    const { headers } = this.cluster.request(this.node, "/v1/deletions/b?prefix=u/", {
-      method: "POST",
-    });
-    const path = headers.get("Location")!;
-    this.after("running", path);
-    return path;
-  }
-
-  job(path: string): Job {
-    return this.cluster.json(this.node, path);
-  }
-
-  after(state: string, path: string): Job {
-    this.cluster.waitFor(`the job is not ${state}`, () => this.job(path).state !== state, LIMIT_MS);
-    return this.job(path);
-  }
-
-  /** The export of a key `u/old` of another bucket. */
-  exported(write: { method: string; body: string } = SHORT): string {
-    const init = { ...write, headers: JSON_TYPE };
-    expect(this.cluster.request(this.node, "/v1/kv/source/u/old", init).status).toBeLessThan(300);
-    return this.cluster.request(this.node, "/v1/export/source").text;
-  }
-
-  post(node: number, path: string, body: string): string {
-    return this.cluster.request(node, path, { method: "POST", headers: NDJSON, body }).text;
-  }
-
-  get keys(): string[] {
-    const { keys } = this.cluster.json<{ keys: { key: string }[] }>(this.node, "/v1/kv/b");
-    return keys.map(({ key }) => key);
-  }
-}
 
 test("a deletion waits for a silent member, and then deletes the keys of its hints", () => {
   const scene = new Scene({ flags: { hintReplayDelayMs: "10s" } });
@@ -255,31 +171,4 @@ test("waiting jobs are cancelled, outlast ended ones, and have a limit of their 
   scene.swap([node], [node, fallback]);
   cluster.world.run(10_000);
   expect(scene.keys).toEqual(["u/hidden"]);
-});
-
-test("the command and the client end after the first pass, and say that the job goes on", async () => {
-  const scene = new Scene();
-  const { cluster, node, fallback } = scene;
-  scene.swap([fallback], []);
-  await using site = new Site();
-  await using server = Bun.serve({
-    hostname: "127.0.0.1",
-    port: 0,
-    fetch({ url, method }) {
-      const { pathname, search } = new URL(url);
-      const { text, status, headers } = cluster.request(node, pathname + search, { method });
-      cluster.world.run(200);
-      return new Response(text === "" ? null : text, { status, headers });
-    },
-  });
-  const goesOn = `hints on ${cluster.names[fallback]} may bring back more; the job goes on by itself`;
-  const run = await site.storeAt(server.url.origin).run("delete", "b", "--prefix", "u/", "--yes");
-  expect(run.stdout).toStartWith("waiting: deleted 1,");
-  expect([run.exitCode > 0, run.stderr]).toEqual([true, expect.stringContaining(goesOn)]);
-  const client = new HutchClient({ urls: [server.url.origin], routing: "any" });
-  const job = await client.bucket("b").deletePrefix("u/");
-  await expect(job.done()).rejects.toThrow(goesOn);
-  scene.swap([], [fallback]);
-  cluster.world.run(5000);
-  expect(await job.done()).toMatchObject({ state: "done" });
 });

@@ -1,4 +1,3 @@
-// Needs real time.
 import { expect, spyOn, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { CorruptionError } from "../../../src/base/errors.ts";
@@ -17,7 +16,7 @@ import { type EntryIterator, type Store, WriteBatch } from "../../../src/storage
 import { Table } from "../../../src/storage/table/table.ts";
 import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 import { SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
-import { until } from "../../harness/until.ts";
+import { passTurns } from "../../support/pass-turns.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 
 const OPTIONS = {
@@ -147,11 +146,8 @@ test("damage that a probe meets reaches the read and the quarantine", async () =
   for (const { name } of filesOf(disk, "table")) damageOf(disk).flipBit(name, 80);
   expect(store.whenCached(keyOf(0))).toBeUndefined();
   expect(() => store.get(keyOf(0))).toThrow(CorruptionError);
-  await until(
-    "a table is quarantined",
-    () => disk.list("").join(),
-    (names) => names.includes(".corrupt"),
-  );
+  await passTurns();
+  expect(disk.list("").join()).toContain(".corrupt");
 });
 
 test("the first cold lookup in a table fetches its index, where memory allows", async () => {
