@@ -45,6 +45,28 @@ export const SCAN_BUGS: readonly PlantedBug[] = [
     ],
   },
   bugOfTest(
+    "prefix-filter-claims-dropped-depth",
+    "A table's prefix filter names a depth whose prefixes it has dropped.",
+    ["storage/prefix-filters.test.ts", "a writer drops a depth while it collects"],
+    [
+      "storage/table/prefix-filter",
+      "this.#prefixCount, this.#lists.length - 1",
+      "this.#prefixCount",
+    ],
+  ),
+  bugOfTest(
+    "prefix-writer-holds-all-depths",
+    "A table's writer holds the prefixes of all depths until its end.",
+    ["storage/prefix-filters.test.ts", "a writer drops a depth while it collects"],
+    ["storage/table/prefix-filter", "this.#dropDepths(SPARE_PREFIXES_MAX);", ""],
+  ),
+  bugOfTest(
+    "first-keys-cut-prefix-depth",
+    "The first keys of a table decide the depth of its prefix filter.",
+    ["storage/prefix-filters.test.ts", "deep keys at the start of a table"],
+    ["storage/table/prefix-filter", "#dropDepths(SPARE_PREFIXES_MAX)", "#dropDepths(0)"],
+  ),
+  bugOfTest(
     "seek-speaks-for-unread-runs",
     "A seek takes later partitions for empty in the runs that it has not read.",
     ["storage/prefix-filters.test.ts", "listings equal a model"],

@@ -8,7 +8,11 @@ import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { fileName } from "../../src/storage/file-names.ts";
 import { FILTERED_ENTRIES_MAX } from "../../src/storage/memory/memtable-filter.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
-import { PrefixFilter, PrefixFilterWriter } from "../../src/storage/table/prefix-filter.ts";
+import {
+  PrefixFilter,
+  PrefixFilterWriter,
+  SPARE_PREFIXES_MAX,
+} from "../../src/storage/table/prefix-filter.ts";
 import { StillClock } from "../harness/fakes/still-clock.ts";
 import { SMALL_OPTIONS, openStore } from "../harness/parts/open-store.ts";
 import { damageOf } from "../support/disk-damage.ts";
@@ -124,6 +128,81 @@ test("a narrow prefix is sought only where it is, and one without a separator ev
   await keys.opened.close();
 });
 
+/** Ten keys for each of 600 owners, in one table. */
+async function withOwners(prefixOf: (owner: number) => string): Promise<Keys> {
+  const keys = await new Keys().open({ ...LARGE, tableBytes: 1 << 22 });
+  await keys.write(Array.from({ length: 6000 }, (_, at) => `${prefixOf(at % 600)}${at}`));
+  return keys;
+}
+
+test.each([
+  ["app:prod:user:", ":", 9, 14],
+  ["https://example.org/docs/v2/", "/", 9, 14],
+  ["1/2/3/4/5/6/7/8/9/10/11/12/13/14/15/", "/", 9, 14],
+  ["1/2/3/4/5/6/7/8/9/10/11/12/13/14/15/16/", "/", Q, Q + 1],
+])("a prefix counts up to its sixteenth separator: %s7%s", async (stem, separator, least, end) => {
+  const keys = await withOwners((owner) => `${stem}${owner}${separator}`);
+  const prefix = `${stem}7${separator}`;
+  await keys.expectListed(prefix);
+  expect(await keys.seeksFor(prefix)).toBeWithin(least, end);
+  await keys.store.compact();
+  expect(await keys.seeksFor(prefix)).toBeWithin(least, end);
+  await keys.opened.close();
+});
+
+test("the buckets of a table share its depth, so many deep keys cost another bucket seeks, but no key", async () => {
+  const keys = await withOwners((owner) => `app:prod:user:${owner}:`);
+  const seeksBeside = async (photoCount: number): Promise<number> => {
+    const photos = Array.from({ length: photoCount }, (_, at) => `${at}/photos/2027/01/a.jpg`);
+    await keys.write(photos, false, "a");
+    await keys.store.compact();
+    return keys.seeksFor("app:prod:user:7:");
+  };
+  expect(await seeksBeside(2000)).toBeWithin(9, 14);
+  expect(await seeksBeside(6000)).toBe(Q);
+  await keys.opened.close();
+});
+
+const groupOf = (at: number): number => at >>> 13;
+
+/** Writes a filter of ascending keys. Returns it, and the most prefixes that were held beyond two for each key. */
+function collect(keyCount: number, nameOf: (at: number) => string) {
+  const writer = new PrefixFilterWriter();
+  let [last, spareCount] = [new Uint8Array(0), 0];
+  for (let at = 0; at < keyCount; at++) {
+    const key = internalKeyOf(groupOf(at), bucketPrefix("b"), utf8(nameOf(at)));
+    const sharedBytes = key.findIndex((byte, index) => byte !== last[index]);
+    writer.add(key, 0, key.length, sharedBytes);
+    spareCount = Math.max(spareCount, writer.prefixCount - 2 * (at + 1));
+    last = key;
+  }
+  const content = writer.content();
+  const filter = PrefixFilter.decode(content);
+  const isMatched = (at: number): boolean => {
+    const groups = new Int32Array(1);
+    filter.markGroups(utf8(`b\0${nameOf(at)}`), 0, 31, groups);
+    return (groups[0] & (1 << groupOf(at))) !== 0;
+  };
+  const hiddenCount = Array.from({ length: keyCount }, (_, at) => at).filter(
+    (at) => !isMatched(at),
+  ).length;
+  return { depth: content[0], spareCount, hiddenCount };
+}
+
+test("a writer drops a depth while it collects, and hides no key from before or after that", () => {
+  // The later keys would leave room for the dropped depths.
+  const { depth, spareCount, hiddenCount } = collect(200_000, (at) =>
+    at < 60_000 ? `u:${1e6 + at}:${"o:".repeat(14)}` : `v:${"o:".repeat(15)}${1e6 + at}`,
+  );
+  expect(spareCount).toBeWithin(SPARE_PREFIXES_MAX - 16, SPARE_PREFIXES_MAX + 1);
+  expect({ depth, hiddenCount }).toEqual({ depth: 7, hiddenCount: 0 });
+});
+
+test("deep keys at the start of a table cut no depth for which the whole table has room", () => {
+  const filter = collect(30_000, (at) => (at < 5000 ? `u:${1e6 + at}:3:o:i:q:n` : `v${1e6 + at}`));
+  expect(filter).toMatchObject({ depth: 16, hiddenCount: 0 });
+});
+
 test("a table without a filter is searched in full, until a full compaction rewrites it", async () => {
   const keys = await new Keys().open(LARGE);
   await keys.write(Array.from({ length: 3000 }, (_, at) => `u${at}/x`));
@@ -177,12 +256,26 @@ test.each(["a listing", "the scrub"])(
   },
 );
 
+test("a filter of 0.14.0 is read to its own depth of 6", () => {
+  // The key `1/2/3/4/5/6/7/8/x` in group 5, with three more keys that leave room for its prefixes.
+  const filter = PrefixFilter.decode(
+    Uint8Array.fromHex("06042f3a237c582ec209910206430706849611d48012"),
+  );
+  const groupsOf = (prefix: string): number => {
+    const groups = new Int32Array(1);
+    filter.markGroups(utf8(`b\0${prefix}`), 0, 31, groups);
+    return groups[0];
+  };
+  const prefixes = ["1/2/3/4/5/6/", "1/2/3/4/5/6/7/8/", "1/2/3/4/5/6/0/", "1/2/3/4/5/0/"];
+  expect(prefixes.map(groupsOf)).toEqual([1 << 5, 1 << 5, 1 << 5, 0]);
+});
+
 test("a stored filter has frozen bytes, and is read by its own separators", () => {
   const writer = new PrefixFilterWriter();
   const key = internalKeyOf(5, bucketPrefix("b"), utf8("ann/cart"));
   writer.add(key, 0, key.length, 0);
   const content = writer.content();
-  expect(content.toHex()).toBe("06042f3a237c0824805600400141");
+  expect(content.toHex()).toBe("10042f3a237c0824805600400141");
   const groupsOf = (bytes, prefix) => {
     const groups = new Int32Array(1);
     PrefixFilter.decode(bytes).markGroups(utf8(`b\0${prefix}`), 0, 31, groups);

@@ -16,6 +16,7 @@ import { keyValuesBytesMax } from "../../../src/ports/memory-shares.ts";
 import { SMALL_REWRITE_BYTES_MAX } from "../../../src/quorum/large-rewrite.ts";
 import { REWRITING_BYTES_MAX, SLOTLESS_REWRITES_MAX } from "../../../src/quorum/rewrite-budget.ts";
 import * as lease from "../../../src/client/operations/lease.ts";
+import * as prefixFilter from "../../../src/storage/table/prefix-filter.ts";
 import * as sidecar from "../../../src/sidecar/limits.ts";
 import { UPLOAD_SILENT_MS } from "../../../src/client/operations/upload.ts";
 import { RECENT_BYTES_MAX } from "../../../src/base/collections/recent-reads.ts";
@@ -154,6 +155,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["values that one batch reads", size(http.batchAnswerBytesMax), `each further read is ${TOO_LARGE}`],
     ["`limit` of a listing", `${count(FIRST_PAGE.limit)} by default, at most ${count(LIST_LIMIT_MAX)}`, BAD_REQUEST],
     ["one page of a listing", `${size(PAGE_VALUE_BYTES_MAX)} of values, or ${count(SCANNED_KEYS_MAX)} scanned keys and tombstones`, "the page ends early, with a cursor"],
+    ["separators (`/`, `:`, `#` and the vertical bar) that [speed up a listing by prefix](../buckets.md#groups)", `the first ${prefixFilter.DEPTH_MAX}; fewer in an SSTable whose keys, of all buckets together, average more than ${prefixFilter.PREFIXES_PER_KEY_MAX} distinct prefixes each`, "the listing is complete but slower, because it seeks in every partition that has the shorter prefix. Many keys such as `7/photos/2027/01/a.jpg` can thus slow down `app:prod:user:7:` in another bucket. Use fewer separators, or groups."],
     ["keys in a listing for unstorage", count(unstorage.KEYS_MAX), TOO_LARGE],
     ["record of an import", size(http.importLineBytesMax), "the record fails; a JSON import continues, and a CSV import reads no further"],
     ["header row of a CSV import", size(HEADING_LENGTH_MAX), "the import is refused"],

@@ -19,11 +19,14 @@ import { mix32 } from "./section.ts";
 export const GROUP_BYTES = 2;
 /** A stored filter names its own separators and depth, so a later release may change these. */
 const SEPARATORS = utf8("/:#|");
-const DEPTH_MAX = 6;
+export const DEPTH_MAX = 16;
 /** One group in 700 is a false positive. */
 const BITS_PER_PREFIX = 14;
 /** A table drops its deepest prefixes until it has at most so many for each key. */
-const PREFIXES_PER_KEY_MAX = 2;
+export const PREFIXES_PER_KEY_MAX = 2;
+/** A writer holds so many more (3 MiB) before it drops a depth, because later keys may have fewer prefixes. */
+export const SPARE_PREFIXES_MAX = 1 << 19;
+const CHUNK_PREFIXES = 1024;
 /** Frozen, like the hash: FNV-1a of the prefix without its group. */
 const PROBES = 7;
 const FNV_BASIS = 0x811c9dc5 | 0;
@@ -101,7 +104,7 @@ export class PrefixFilter {
     writer.u8(this.#depthMax);
     writer.bytes(this.#separators);
     for (const word of this.#words) writer.u32(word >>> 0);
-    return writer.finish();
+    return writer.view();
   }
 
   addKey(bytes: Uint8Array, start: number, end: number): void {
@@ -164,49 +167,71 @@ function windowAt(words: Int32Array, bit: number): number {
   return (words[at]! >>> shift) | (words[(at + 1) % words.length]! << (32 - shift));
 }
 
+/** The prefixes of one depth. They lie in chunks, because an array that doubles takes up to three times the memory. */
+class PrefixList {
+  readonly #chunks: { readonly hashes: Int32Array; readonly groups: Uint16Array }[] = [];
+  count = 0;
+
+  push(hash: number, group: number): void {
+    const at = this.count++ % CHUNK_PREFIXES;
+    if (at === 0)
+      this.#chunks.push({
+        hashes: new Int32Array(CHUNK_PREFIXES),
+        groups: new Uint16Array(CHUNK_PREFIXES),
+      });
+    const chunk = this.#chunks[this.#chunks.length - 1]!;
+    chunk.hashes[at] = hash;
+    chunk.groups[at] = group;
+  }
+
+  addTo(filter: PrefixFilter): void {
+    for (const [index, chunk] of this.#chunks.entries()) {
+      const count = Math.min(CHUNK_PREFIXES, this.count - index * CHUNK_PREFIXES);
+      for (let at = 0; at < count; at++) filter.add(chunk.hashes[at]!, chunk.groups[at]!);
+    }
+  }
+}
+
 /** Collects the prefixes of a table's keys, which ascend, so that each prefix of a group is counted once. */
 export class PrefixFilterWriter {
-  /** Two words for each prefix: its hash, and its group times 256 plus its depth. */
-  #prefixes = new Int32Array(2048);
-  #count = 0;
+  /** By depth. A dropped depth never returns, so each list has the prefixes of all keys. */
+  readonly #lists = Array.from({ length: DEPTH_MAX + 1 }, () => new PrefixList());
   #keyCount = 0;
-  readonly #countsByDepth = new Int32Array(DEPTH_MAX + 1);
+  #prefixCount = 0;
+
+  /** The prefixes in memory. */
+  get prefixCount(): number {
+    return this.#prefixCount;
+  }
 
   /** About the size of the content. */
   get bytes(): number {
-    return 4 * wordsFor(Math.min(this.#count, PREFIXES_PER_KEY_MAX * this.#keyCount));
+    return 4 * wordsFor(Math.min(this.#prefixCount, PREFIXES_PER_KEY_MAX * this.#keyCount));
   }
 
   /** @param sharedBytes with the key before */
   add(bytes: Uint8Array, start: number, end: number, sharedBytes: number): void {
     this.#keyCount++;
-    const count = hashPrefixes(bytes, start + GROUP_BYTES, end, IS_SEPARATOR, DEPTH_MAX);
+    const lists = this.#lists;
+    const count = hashPrefixes(bytes, start + GROUP_BYTES, end, IS_SEPARATOR, lists.length - 1);
     for (let depth = 0; depth < count; depth++)
-      if (GROUP_BYTES + lengths[depth]! > sharedBytes)
-        this.#push(hashes[depth]!, groupAt(bytes, start), depth);
-  }
-
-  #push(hash: number, group: number, depth: number): void {
-    const at = 2 * this.#count++;
-    if (at === this.#prefixes.length) {
-      const larger = new Int32Array(2 * at);
-      larger.set(this.#prefixes);
-      this.#prefixes = larger;
-    }
-    this.#prefixes[at] = hash;
-    this.#prefixes[at + 1] = (group << 8) | depth;
-    this.#countsByDepth[depth]!++;
+      if (GROUP_BYTES + lengths[depth]! > sharedBytes) {
+        lists[depth]!.push(hashes[depth]!, groupAt(bytes, start));
+        this.#prefixCount++;
+      }
+    this.#dropDepths(SPARE_PREFIXES_MAX);
   }
 
   content(): Uint8Array {
-    let depthMax = DEPTH_MAX;
-    let count = this.#count;
-    while (count > PREFIXES_PER_KEY_MAX * this.#keyCount) count -= this.#countsByDepth[depthMax--]!;
-    const filter = PrefixFilter.sizedFor(count, depthMax);
-    const prefixes = this.#prefixes;
-    for (let at = 0; at < 2 * this.#count; at += 2)
-      if ((prefixes[at + 1]! & 0xff) <= depthMax)
-        filter.add(prefixes[at]!, prefixes[at + 1]! >>> 8);
+    this.#dropDepths(0);
+    const filter = PrefixFilter.sizedFor(this.#prefixCount, this.#lists.length - 1);
+    for (const list of this.#lists) list.addTo(filter);
     return filter.encode();
+  }
+
+  /** A key has at most one prefix of each depth, so the depths 0 and 1 always stay. */
+  #dropDepths(spareCount: number): void {
+    while (this.#prefixCount > PREFIXES_PER_KEY_MAX * this.#keyCount + spareCount)
+      this.#prefixCount -= this.#lists.pop()!.count;
   }
 }

@@ -137,7 +137,7 @@ describe("a table gives back what was written", () => {
 const GOLDEN_CHECKSUM = 2_824_810_146;
 /** The same for versions 2 and 3. */
 const GOLDEN_CHECKSUM_2 = 3_248_598_669;
-const GOLDEN_CHECKSUM_3 = 1_060_569_006;
+const GOLDEN_CHECKSUM_3 = 3_131_546_330;
 
 describe("TableWriter", () => {
   test("the name appears after the sync of the file, and the directory is synced last", () => {
