@@ -51,3 +51,11 @@ export function variantsOf(form: readonly string[]): (readonly string[])[] {
   const unknown = form.slice(1).map((_, at) => form.with(at + 1, "bogus"));
   return [form, ...longer, ...unknown, ...(form.length > 1 ? [form.slice(0, -1)] : [])];
 }
+
+/** Reads the keys of `FILLING`. */
+export const STATE =
+  "EXISTS u|MGET s t|EXPIRETIME s|HGET h f|LRANGE l 0 -1|LLEN m|SCARD e|SCARD g|ZRANGE z 0 -1 WITHSCORES";
+
+/** Each channel gets a reply. */
+export const hasSeveralReplies = (words: readonly string[]): boolean =>
+  words[0]!.endsWith("SUBSCRIBE") && words.length > 2;

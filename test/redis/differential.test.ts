@@ -9,7 +9,15 @@ import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 import { parse } from "../support/resp-text.ts";
-import { CONNECTION_FORMS, FILLING, KEY_FORMS, formsIn, variantsOf } from "./argument-forms.ts";
+import {
+  CONNECTION_FORMS,
+  FILLING,
+  KEY_FORMS,
+  STATE,
+  formsIn,
+  hasSeveralReplies,
+  variantsOf,
+} from "./argument-forms.ts";
 import { randomCommand } from "./random-command.ts";
 import { RedisServer } from "./redis-server.ts";
 import { describeUnless, lacking } from "../harness/skips.ts";
@@ -179,11 +187,6 @@ function differsOnPurpose(words: Words, isRefused: boolean): boolean {
 describeUnless(lacking("redis-server"))("surplus and unknown arguments", () => {
   const [keyForms, connectionForms] = [formsIn(KEY_FORMS), formsIn(CONNECTION_FORMS)];
   const flags = { redisBuckets: "app", redisMultiKey: "split" };
-  /** A cache refuses these. */
-  const LISTING = /^(KEYS|DBSIZE|SCAN|RANDOMKEY)$/;
-  const STATE = formsIn(
-    "EXISTS u|MGET s t|EXPIRETIME s|HGET h f|LRANGE l 0 -1|LLEN m|SCARD e|SCARD g|ZRANGE z 0 -1 WITHSCORES",
-  );
 
   test("the forms cover every command of Redis that hutch serves", async () => {
     const client = new SimRedis(new SimCluster("served", { nodes: 1 }).form(), 0);
@@ -201,51 +204,35 @@ describeUnless(lacking("redis-server"))("surplus and unknown arguments", () => {
     );
   });
 
-  test.each([
-    ["the port", {}],
-    ["the port", { strong: true }],
-    ["HTTP", { strong: true }],
-    ["HTTP", { cache: { bytesMax: "4MiB" } }],
-  ])(
-    "%s refuses what Redis refuses, and changes nothing, in bucket %j",
-    async (way, properties) => {
-      const own = (await RedisServer.start())!;
-      const cluster = new SimCluster("arguments", { nodes: 1, flags }).form();
-      cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });
-      cluster.world.run(10_000);
-      const client = new SimRedis(cluster, 0);
-      const refuses = (words: Words): boolean =>
-        way === "HTTP"
-          ? cluster.request(0, "/redis/app", { method: "POST", body: JSON.stringify(words) })
-              .status === 400
-          : client.ask(words)[0] instanceof Error;
-      const onBoth = async (commands: readonly Words[]) => {
-        client.ask(...commands);
-        const theirs = await Promise.all(commands.map((words) => own.ask(words)));
-        return [client.raw.slice(-commands.length), theirs].map((all) =>
-          comparable(all.join(""), true),
-        );
-      };
-      const differences: string[] = [];
-      await onBoth(formsIn(FILLING));
-      try {
-        for (const words of [...keyForms, ...(way === "HTTP" ? [] : connectionForms)].flatMap(
-          variantsOf,
-        )) {
-          // Each of their channels gets a reply.
-          if (words[0]!.endsWith("SUBSCRIBE") && words.length > 2) continue;
-          if ("cache" in properties && LISTING.test(words[0]!)) continue;
-          const [isRefused, theirs] = [refuses(words), await own.ask(words)];
-          if (isRefused !== theirs.startsWith("-") && !differsOnPurpose(words, isRefused))
-            differences.push(`${words.join(" ")} -> ${theirs.trim()}`);
-          if (!isRefused || !theirs.startsWith("-"))
-            await onBoth(formsIn(`RESET|FLUSHDB|${FILLING}`));
-          else expect(new Set(await onBoth([["RESET"], ...STATE])).size, words.join(" ")).toBe(1);
-        }
-      } finally {
-        await own.stop();
+  // `argument-refusals.test.ts` compares HTTP and the other kinds of bucket with this case.
+  test("the port refuses what Redis refuses, and changes nothing", async () => {
+    const own = (await RedisServer.start())!;
+    const cluster = new SimCluster("arguments", { nodes: 1, flags }).form();
+    cluster.request(0, "/v1/buckets/app", { method: "PUT", body: "{}" });
+    cluster.world.run(10_000);
+    const client = new SimRedis(cluster, 0);
+    const onBoth = async (commands: readonly Words[]) => {
+      client.ask(...commands);
+      const theirs = await Promise.all(commands.map((words) => own.ask(words)));
+      return [client.raw.slice(-commands.length), theirs].map((all) =>
+        comparable(all.join(""), true),
+      );
+    };
+    const differences: string[] = [];
+    await onBoth(formsIn(FILLING));
+    try {
+      for (const words of [...keyForms, ...connectionForms].flatMap(variantsOf)) {
+        if (hasSeveralReplies(words)) continue;
+        const [isRefused, theirs] = [client.ask(words)[0] instanceof Error, await own.ask(words)];
+        if (isRefused !== theirs.startsWith("-") && !differsOnPurpose(words, isRefused))
+          differences.push(`${words.join(" ")} -> ${theirs.trim()}`);
+        if (!isRefused || !theirs.startsWith("-"))
+          await onBoth(formsIn(`RESET|FLUSHDB|${FILLING}`));
+        else expect(new Set(await onBoth(formsIn(`RESET|${STATE}`))).size, words.join(" ")).toBe(1);
       }
-      expect(differences).toEqual([]);
-    },
-  );
+    } finally {
+      await own.stop();
+    }
+    expect(differences).toEqual([]);
+  });
 });
