@@ -89,7 +89,7 @@ const IN_THE_CLUSTER: readonly PlantedBug[] = [
     edits: [
       {
         file: UNPACK,
-        find: "summary.diedAtMs = Math.min(summary.diedAtMs, deathOf(encoded));",
+        find: "summary.diedAtMs = Math.min(summary.diedAtMs, deathMs);",
         replace: "",
       },
     ],

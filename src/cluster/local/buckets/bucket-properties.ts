@@ -1,9 +1,9 @@
 /**
  * The list of buckets, with their properties.
  *
- * Every bucket exists implicitly, with the default properties. Its entry, which holds the explicitly set properties, is
- * stored when properties are set or in the batch of its first write. The list of buckets is therefore complete after a
- * restart.
+ * A bucket that is not listed has the default properties. Its entry, which holds the explicitly set properties, is
+ * stored when it is created, when properties are set, or in the batch of its first write. The list of buckets is
+ * therefore complete after a restart.
  *
  *   key     system key `bucket/<name>`        value   an entry of `bucket-entry.ts`
  *
@@ -15,6 +15,8 @@
 import { utf8Text } from "../../../base/bytes.ts";
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { CorruptionError } from "../../../base/errors.ts";
+import { wallMsOfHlc } from "../../../causality/hlc.ts";
+import { isLive } from "../../../causality/restore-plan.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../../quorum/operation.ts";
 import { COPIES_MAX as N_MAX } from "../../../ring/layout.ts";
 import { type KeyAddress, bucketPrefix } from "../../../ring/partition.ts";
@@ -42,6 +44,7 @@ import {
 } from "./bucket-limits.ts";
 import { type BucketIndex, BucketTable } from "./bucket-table.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
+import { decodeStored } from "../keyspace/replica-store.ts";
 import { bucketOfChunks, chunkBucketOf } from "./chunk-bucket.ts";
 import { AUTOMATICALLY_STRONG, explicitAfter, isKindChosen } from "./kind-choice.ts";
 import { checkProperties } from "./property-rules.ts";
@@ -134,7 +137,7 @@ export class Buckets {
 
   /** False if no key of a grouped bucket can exist. A deleted one may have left keys, and a full list omits names. */
   get mayHaveGroups(): boolean {
-    if (this.isDamaged || this.entries.size >= LISTED_BUCKETS_MAX) return true;
+    if (this.isDamaged || this.isFull) return true;
     return this.table.where(isGrouped).size > 0;
   }
 
@@ -246,7 +249,16 @@ export class Buckets {
 
   /** True if the bucket has been configured, written to, or deleted. */
   isKnown(name: string): boolean {
-    return this.entries.has(name) || this.entries.size >= LISTED_BUCKETS_MAX;
+    return this.entries.has(name) || this.isFull;
+  }
+
+  /** True if the bucket is listed, or could have been left out. */
+  mayHoldKeys(name: string): boolean {
+    return this.listed.has(name) || this.isFull;
+  }
+
+  private get isFull(): boolean {
+    return this.entries.size >= LISTED_BUCKETS_MAX;
   }
 
   names(): readonly string[] {
@@ -275,11 +287,13 @@ export class Buckets {
 
   /**
    * Adds the bucket's entry to the batch of its first write, unless it has been set or listed since that write began.
-   * Undo it with `forget` if the batch is rolled back.
+   * A deleted bucket is listed again only for a record with a value that has outlived the deletion. Undo it with
+   * `forget` if the batch is rolled back.
    */
-  listIn(batch: WriteBatch, { name, explicit }: Bucket): void {
+  listIn(batch: WriteBatch, { name, explicit }: Bucket, record: Uint8Array): void {
     if (this.listed.has(name) || this.listed.size >= LISTED_BUCKETS_MAX) return;
     const known = this.entries.get(name);
+    if (known !== undefined && !isLive(decodeStored(record), wallMsOfHlc(known.hlc))) return;
     // A deleted bucket reappears only under a later stamp. Any explicit change of its properties is later still.
     const stamp = known === undefined ? FIRST_STAMP : { ...FIRST_STAMP, hlc: known.hlc + 1 };
     const copiesSince = known?.copiesSince ?? 0;

@@ -112,7 +112,7 @@ export class RecordWriter {
   ): Promise<void> {
     const batch = new WriteBatch();
     if (plan?.before === undefined) this.put(batch, place, before, after);
-    else this.list(batch, place.bucket);
+    else this.list(batch, place.bucket, after);
     if (side !== undefined) batch.put(side.key, side.value);
     if (side?.receipt !== undefined) batch.put(side.receipt.key, side.receipt.value);
     plan?.addTo?.(batch, after, side);
@@ -123,7 +123,7 @@ export class RecordWriter {
   put(batch: WriteBatch, place: KeyPlace, before: Uint8Array | undefined, after: Uint8Array): void {
     batch.put(place.internalKey, after);
     this.tell(batch, place, before, after);
-    this.list(batch, place.bucket);
+    this.list(batch, place.bucket, after);
   }
 
   private tell(
@@ -138,9 +138,9 @@ export class RecordWriter {
       this.observers[i]!.changing(batch, partition, copies, internalKey, before, after, bucket);
   }
 
-  /** Adds the name of a bucket that is not listed yet to a batch for `apply`. */
-  list(batch: WriteBatch, bucket: Bucket): void {
-    if (!bucket.isListed) this.buckets.listIn(batch, bucket);
+  /** Adds the name of a bucket that is not listed yet to the batch of one of its records. */
+  list(batch: WriteBatch, bucket: Bucket, record: Uint8Array): void {
+    if (!bucket.isListed) this.buckets.listIn(batch, bucket, record);
   }
 
   /** Adds the removal of one record to a batch for `apply`. */

@@ -152,9 +152,9 @@ export class ShippedTable implements Installer {
     const { node, trees } = this.#side;
     const { replica } = node.data;
     const tree = this.#tree;
-    const places = this.#summary.bucketStarts.map((at) =>
-      node.buckets.locate(this.#pending.entries.keyAt(at)),
-    );
+    const { entries } = this.#pending;
+    const { longestLived } = this.#summary;
+    const places = longestLived.map((at) => node.buckets.locate(entries.keyAt(at)));
     const isAsBefore =
       node.view.layout.version === this.#layoutVersion &&
       node.cluster.copies.version() === this.#copiesVersion &&
@@ -169,7 +169,8 @@ export class ShippedTable implements Installer {
     if (replica.observe(this.#summary.newestHlc) === "rejected")
       throw fromTheFuture(node.config.driftMaxMs);
     const batch = new WriteBatch().put(this.#note.key, this.#note.record);
-    for (const { bucket } of places) replica.writer.list(batch, bucket);
+    for (const [index, at] of longestLived.entries())
+      replica.writer.list(batch, places[index]!.bucket, entries.valueAt(at));
     trees.beginInstall(batch, tree.partition);
     return replica.writer.apply(batch, places);
   }

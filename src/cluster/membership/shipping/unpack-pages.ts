@@ -47,8 +47,8 @@ export interface UnpackTask {
 export interface TableSummary {
   /** Their contribution to the Merkle tree: a low and a high word for each leaf. */
   readonly leaves: Uint32Array;
-  /** The first entry of each bucket. */
-  readonly bucketStarts: number[];
+  /** Of each bucket, the entry that lives longest. */
+  readonly longestLived: number[];
   /** For the index by expiry: an entry and a time, in turns. */
   readonly reminders: number[];
   /** The earliest time at which a record has no live value left. */
@@ -73,6 +73,8 @@ class Unpacking {
   readonly #partitionBits: number;
   /** Of the last record that was taken. */
   #bucket = "";
+  /** The latest death among the records of `#bucket`. */
+  #lastDeathMs = 0;
 
   constructor(filler: TableFiller, task: UnpackTask) {
     const leafCount = leafCountFor(task.partitionCount);
@@ -83,7 +85,7 @@ class Unpacking {
     const leaves = new Uint32Array(2 * leafCount);
     this.summary = {
       leaves,
-      bucketStarts: [],
+      longestLived: [],
       reminders: [],
       diedAtMs: Infinity,
       newestHlc: 0,
@@ -106,7 +108,7 @@ class Unpacking {
       ) !== undefined;
     if (!isValid || !filler.isFree(key) || this.#needsMerge(bucket, record, provenance))
       return filler.leaveOut(key, encoded);
-    this.#count(bucket, record);
+    this.#count(bucket, record, deathOf(encoded));
     this.#hash(key, encoded);
     this.#noteExpiry(bucket, encoded);
     filler.take(key, encoded);
@@ -122,10 +124,15 @@ class Unpacking {
     );
   }
 
-  #count(bucket: string, record: Record): void {
+  #count(bucket: string, record: Record, deathMs: number): void {
     const { summary } = this;
-    if (bucket !== this.#bucket) summary.bucketStarts.push(this.#filler.count);
+    if (bucket !== this.#bucket || deathMs > this.#lastDeathMs) {
+      if (bucket === this.#bucket) summary.longestLived.pop();
+      summary.longestLived.push(this.#filler.count);
+      this.#lastDeathMs = deathMs;
+    }
     this.#bucket = bucket;
+    summary.diedAtMs = Math.min(summary.diedAtMs, deathMs);
     summary.newestHlc = Math.max(summary.newestHlc, newestHlcOf(record));
   }
 
@@ -139,7 +146,6 @@ class Unpacking {
 
   #noteExpiry(bucket: string, encoded: Uint8Array): void {
     const { summary } = this;
-    summary.diedAtMs = Math.min(summary.diedAtMs, deathOf(encoded));
     const trimMs = trimmableAtMs(encoded);
     if (trimMs < Infinity) summary.reminders.push(this.#filler.count, trimMs);
     const eventMs = this.#task.eventBuckets.has(bucket) ? expiryOf(encoded) : Infinity;

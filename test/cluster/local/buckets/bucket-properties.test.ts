@@ -4,6 +4,7 @@ import { DEFAULT_BUCKET_PROPERTIES } from "../../../../src/quorum/operation.ts";
 import { WriteBatch } from "../../../../src/storage/store.ts";
 import { makeLocalNode } from "../../../harness/parts/local-node.ts";
 import { OneNode, codeOf } from "../../../harness/parts/one-node.ts";
+import { stateOf } from "../../../support/hint-world.ts";
 
 const UNSET = { ...DEFAULT_BUCKET_PROPERTIES, kindChosen: false };
 
@@ -71,7 +72,7 @@ test("what is set of a bucket outlasts a first write at a node that has not hear
   await a.delete("demo");
   await b.merge(a.all());
   await a.set("demo", "put", { ttl: 60 });
-  b.listIn(new WriteBatch(), b.get("demo"));
+  b.listIn(new WriteBatch(), b.get("demo"), stateOf("v"));
   expect(b.names()).toEqual(["demo"]);
   await Promise.all([a.merge(b.all()), b.merge(a.all())]);
   expect([a, b].map((buckets) => buckets.get("demo").properties.ttl)).toEqual([60, 60]);
