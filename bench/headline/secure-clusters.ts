@@ -5,6 +5,7 @@ import { hutchProtocol } from "../../src/load/protocol.ts";
 import { freePorts } from "../../test/harness/free-port.ts";
 import { EtcdCaller, HutchCaller, type StoreCaller } from "../shapes/callers.ts";
 import { Contestant, flushNode } from "../shapes/contestants.ts";
+import type { DataSet } from "../shapes/data-sets.ts";
 import { untilIdle } from "../shapes/gauges.ts";
 import { CallLoad, type StoreLoad } from "../support/call-load.ts";
 import type { Endpoint } from "../support/caller.ts";
@@ -70,11 +71,25 @@ export class SecureCluster extends Contestant {
   }
 
   /** Only for hutch, and before the bucket's first write. */
-  async makeStrong(bucket: string): Promise<void> {
+  makeStrong(bucket: string): Promise<void> {
+    return this.#setBucket(bucket, { strong: true });
+  }
+
+  /** The application's token may not do that. etcd has no buckets. */
+  async create(bucket: string): Promise<void> {
+    if (this.#started.operatorToken !== undefined) await this.#setBucket(bucket, {});
+  }
+
+  protected override async fill(data: DataSet): Promise<DataSet> {
+    await this.create(data.bucket);
+    return super.fill(data);
+  }
+
+  async #setBucket(bucket: string, properties: object): Promise<void> {
     const { processes, targets, operatorToken } = this.#started;
     const headers = { Authorization: `Bearer ${operatorToken}` };
-    const request = { method: "PUT", body: '{"strong":true}', headers };
-    await processes.until("the strong bucket", async () => {
+    const request = { method: "PATCH", body: JSON.stringify(properties), headers };
+    await processes.until(`the bucket ${bucket}`, async () => {
       const response = await asksAt(targets[0]!, `/v1/buckets/${bucket}`, request);
       return response?.ok ? undefined : (response?.text() ?? "no response");
     });

@@ -2,11 +2,12 @@
 import { type HutchClient, text } from "../../src/client/index.ts";
 import { type Kind, type Read, type Write, counts, deletes, reads, writes } from "./ledgers.ts";
 import { CallFailure } from "./open-loop.ts";
-import type { KindName } from "./plan.ts";
+import { KINDS, type KindName } from "./plan.ts";
 
 type HeaderValues = Readonly<Record<string, string>>;
 
 export const BUCKETS = {
+  ...Object.fromEntries(KINDS.map((name) => [name, {}])),
   incr: { strong: false },
   "hot-incr": { strong: false },
   "strong-put": { strong: true },

@@ -80,6 +80,7 @@ function loadOf(
         ...(isJson && { windows }),
       });
     const place = `${cluster.directory}/${bucket}`;
+    await cluster.create(bucket);
     if (!filled.has(place)) await runThrough(loadWith(eachKeyOnce("write", keyCount)));
     filled.add(place);
     const workload = only(kind, uniform(new Prng("bench/documents"), keyCount));

@@ -4754,6 +4754,7 @@ async function readLoaded(response) {
 var ENSURE_ATTEMPTS_MAX = 6;
 var PAUSE_MS_MIN3 = 100;
 var KIND = ["strong", "conflicts", "consistency", "cache"];
+var MISSING = "X-Bucket";
 var EMPTIES = "another size or policy empties the cache";
 async function ensureBuckets(calls, buckets, options) {
   calls = calls.with({ awaitsNode: true });
@@ -4797,7 +4798,8 @@ class DeclaredBucket {
     for (let attempt = 1;; attempt++) {
       try {
         const actual = await this.#send("GET");
-        const differs = this.#differsFrom(actual);
+        const isOther = this.#differsFrom(actual);
+        const differs = isOther || actual[MISSING] === true;
         if (!differs)
           await this.#chooseKind(actual);
         if (!differs || !isSetting)
@@ -4806,7 +4808,9 @@ class DeclaredBucket {
           throw this.#refusal(`${EMPTIES}; pass "resizeCaches", or run: ${this.command()}`);
         if (refusal !== undefined)
           throw refusal;
-        await this.#send("PATCH", JSON.stringify(this.#declared));
+        await this.#send("PATCH", isOther ? JSON.stringify(this.#declared) : "{}");
+        if (!isOther)
+          await this.#chooseKind(actual);
         return true;
       } catch (thrown) {
         if (!(thrown instanceof RequestError) || thrown.status === 0)
@@ -4832,7 +4836,10 @@ class DeclaredBucket {
   async #send(method, body) {
     const json = body !== undefined && { headers: { "Content-Type": "application/json" }, body };
     const request = { method, path: bucketPath("buckets", this.name), ...json };
-    return await this.#calls.any(request, false, this.#options, readJson);
+    return this.#calls.any(request, false, this.#options, async (response) => ({
+      ...await readJson(response),
+      [MISSING]: response.headers.get(MISSING) === "missing"
+    }));
   }
   #differsFrom(actual) {
     const names = this.#differences(this.#declared, {

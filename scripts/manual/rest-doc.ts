@@ -44,7 +44,7 @@ hutch: a cluster of 3 nodes is running
 ...
 \`\`\`
 
-- **Values** are raw bytes. A bucket needs no creation.
+- **Values** are raw bytes. A write creates its bucket, unless its token lacks the role \`admin\`.
 - **The key** is the rest of the path after the bucket, percent-decoded once, and must be UTF-8. See also [unusual keys and requests](#unusual-keys-and-requests).
 - **Parameters.** Most [headers](#http-headers) can be sent as query parameters instead, such as \`?ttl=60\`. See also [options that a route does not take](#options-that-a-route-does-not-take).
 - **Responses** carry \`X-Request-Id\`, \`X-Node\` and \`Cache-Control: no-store\`. \`HEAD\` is \`GET\` without the body.

@@ -200,6 +200,8 @@ export interface WriteRequest extends ReadRequest {
   readonly isContextUnused?: boolean;
   /** The quota does not apply: the write cannot enlarge the bucket, or completes or undoes a move in Redis. */
   readonly isQuotaWaived?: boolean;
+  /** The client may not create the bucket (`clients/missing-buckets.ts`). It is not sent with a forwarded write. */
+  readonly needsBucket?: boolean;
 }
 
 export function ttlOfTouch({ expiry }: WriteRequest): number {
@@ -232,6 +234,7 @@ export function emptyWrite(
     replacesCrdt: false,
     isOnlyForSmall: false,
     isContextUnused: false,
+    needsBucket: false,
     consistency,
     timeoutMs,
     session: "",

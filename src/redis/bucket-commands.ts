@@ -639,6 +639,7 @@ export class BucketCommands {
     request.isContextUnused = condition === NO_CONDITION;
     // `SET` replaces a value of any type.
     request.replacesCrdt = condition === NO_CONDITION;
+    request.needsBucket = this.caller.needsBucket === true;
     if (this.#isQuotaWaived) request.isQuotaWaived = true;
     const written = this.#reads.write(() =>
       this.world.store.keys.write(this.bucket, key, request, senders),

@@ -7,6 +7,8 @@ export interface CommandCaller {
   requireBucket(isWrite: boolean): void;
   /** Is told the estimated cost of each operation, for admission control. */
   addCost?(costMs: number): void;
+  /** See `WriteRequest`. The port leaves it out, because its databases always exist. */
+  readonly needsBucket?: boolean;
   /** See `ReadRequest`. */
   readonly onShortage?: (() => void) | undefined;
   /** Runs `work`, and records it in the audit log under the name `act`. */

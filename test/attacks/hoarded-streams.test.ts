@@ -19,6 +19,7 @@ async function stocked(isClosed: boolean) {
   const clock = new TurnClock();
   const access = new Access(table, digest, clock);
   const f = await fixture(isClosed ? { access, clock } : { clock });
+  await f.kv.buckets.set("demo", "patch", {});
   const response = await f.send("PUT /v1/kv/demo/a", "x", bearer("boss"));
   expect(response.status).toBe(204);
   return f;

@@ -22,7 +22,9 @@ async function scene(guest = GUEST): Promise<Scene> {
   const clock = new TurnClock();
   clock.setWall(BEGIN_MS);
   const access = new Access(new TokenTable([BOSS, guest]), digest, clock);
-  return { ...(await fixture({ access, clock })), access, clock };
+  const made = await fixture({ access, clock });
+  await made.kv.buckets.set("demo", "patch", {});
+  return { ...made, access, clock };
 }
 
 /** Ways in which a token comes to allow less than it did. */

@@ -242,7 +242,6 @@ test("`buckets delete` leads to the command that empties the bucket", async () =
 test.each([
   ["ordinary", {}],
   ["lww", { conflicts: "lww" }],
-  ["strong", { strong: true }],
   ["cache", { cache: { bytesMax: "1MiB" } }],
 ])("one command drops a bucket with its keys: %s", async (kind, properties) => {
   const bucket = `dropped-${kind}`;
@@ -251,6 +250,24 @@ test.each([
   expectExit(await store.run("buckets", "delete", bucket, "--with-keys", "--yes"), 0);
   expect(await store.bucketNames()).not.toContain(bucket);
   expect((await fetch(`${store.url}/v1/kv/${bucket}/key`)).status).toBe(404);
+});
+
+test("a dropped strong bucket stays strong through a late write and its restore, until the command is repeated", async () => {
+  const place = site.path("before-the-drop");
+  const drop = () => store.run("buckets", "delete", "links", "--with-keys", "--yes");
+  await store.setBucket("links", { strong: true, ttl: 3600 });
+  await store.put("links/saved", "1");
+  await store.save(place, "--bucket", "links");
+  expect(expectExit(await drop(), 0).stderr).toMatch(/links stays strong.*repeat the command/);
+  await store.put("links/late", "2");
+  await store.restore(place, ["--bucket", "links", "--undelete"]);
+  expect(await store.bodies("links")).toEqual({ late: "2", saved: "1" });
+  expect(await store.properties("links")).toMatchObject({ strong: true, ttl: 3600 });
+  expectExit(await drop(), 0);
+  expect(expectExit(await drop(), 0).stderr).toContain("bucket links is deleted");
+  expect(await store.bucketNames()).not.toContain("links");
+  expectExit(await store.run("buckets", "set", "links"), 0);
+  expect(await store.bucketNames()).toContain("links");
 });
 
 test("a read-only bucket without links says so to writers and in the list, and is not dropped", async () => {

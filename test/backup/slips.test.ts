@@ -20,7 +20,7 @@ beforeAll(async () => {
   deployed = new Date().toISOString();
   await store.put("users/ann", "bad");
   await store.delete("users/bob");
-  expectExit(await drop("locks"), 0);
+  for (const _ of ["its keys", "the strong bucket"]) expectExit(await drop("locks"), 0);
   await store.setBucket("users", { readOnly: true });
   await store.save(place, "--incremental");
 });

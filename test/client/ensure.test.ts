@@ -114,6 +114,7 @@ describe("on three nodes", () => {
   });
 
   test("one error names every bucket that differs, with its command", async () => {
+    await admin.ensure({ same: {} });
     const buckets = { one: { ttl: 5 }, same: { ttl: 0 }, two: { strong: true }, three: { n: 2 } };
     const { code, message } = await errorOf(app.ensure(buckets));
     expect(code).toBe("forbidden");
@@ -129,11 +130,13 @@ describe("on three nodes", () => {
   });
 
   test("a declared default kind is a choice, which no Redis write changes", async () => {
+    await admin.ensure({ unchosen: {}, chosen: {}, open: {} });
     expect(await app.ensure({ unchosen: { strong: false } })).toEqual([]);
     expect(await admin.ensure({ chosen: { conflicts: "siblings" }, open: { ttl: 0 } })).toEqual([]);
-    for (const name of ["unchosen", "chosen", "open"])
+    expect(await admin.ensure({ new: { strong: false } })).toEqual(["new"]);
+    for (const name of ["unchosen", "chosen", "open", "new"])
       expect(await admin.json(`/v1/buckets/${name}`)).toMatchObject({
-        kindChosen: name === "chosen",
+        kindChosen: name === "chosen" || name === "new",
       });
   });
 
@@ -145,7 +148,7 @@ describe("on three nodes", () => {
   });
 
   test("a bucket with keys does not become strong", async () => {
-    await app.bucket("used").put("k", 1);
+    await admin.bucket("used").put("k", 1);
     const { code, message } = await errorOf(admin.ensure({ used: { strong: true } }));
     expect(code).toBe("bucket-not-empty");
     expect(message).toEndWith("hutch buckets set used --strong true");

@@ -18,6 +18,7 @@ import { OLD_VALUES } from "./old-value-bugs.ts";
 import { ATTEMPTS } from "./attempt-bugs.ts";
 import { BLOB_BUGS } from "./blob-bugs.ts";
 import { BUCKETS } from "./bucket-bugs.ts";
+import { MISSING_BUCKETS } from "./missing-bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
 import { CLAIM_BUGS } from "./claim-bugs.ts";
 import { LATE_WRITE_BUGS } from "./late-write-bugs.ts";
@@ -780,6 +781,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...QUICK_UPDATES,
   ...LINKS,
   ...BUCKETS,
+  ...MISSING_BUCKETS,
   ...CONNECTIONS,
   ...FAILOVER_BUGS,
   ...COPIES,

@@ -21,6 +21,11 @@ describe.each(releases)("release $name", ({ release }) => {
   const expectWhole = (cluster: OpenedCluster, folder: string, kept: typeof contents): void => {
     const found = cluster.world.runUntil(contentsOf(cluster.get(folder)));
     expect(lossesIn(found, kept)).toEqual([]);
+    // An application's token can write only to a bucket that exists.
+    const { buckets, missing } = cluster.inside(folder).cluster.clients;
+    const stored = cluster.world.runUntil(buckets.all());
+    const names = [...kept.map(({ bucket }) => bucket), ...stored.map(({ name }) => name)];
+    expect(names.filter((name) => !missing.existsHere(name))).toEqual([]);
   };
 
   test("a cluster: its hints arrive, every node has every key, and clients go on", () => {

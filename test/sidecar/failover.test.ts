@@ -372,7 +372,7 @@ test("a long body goes to another node only while the sidecar has all that was s
   );
 });
 
-test("a token that may only write keeps its retries, except in a cache", async () => {
+test("a token that may only write creates no bucket, and keeps its retries, except in a cache", async () => {
   const kinds = { plain: {}, strong: { strong: true }, cache: { cache: { bytesMax: 1 << 20 } } };
   const scopes = Object.keys(kinds).map((bucket) => ({ bucket, prefix: "k" }));
   const closed = await closedNode([
@@ -395,6 +395,12 @@ test("a token that may only write keeps its retries, except in a cache", async (
     return proxy.unknownOutcome();
   };
   try {
+    const direct = startSidecar([closed.node.url]);
+    const put = { method: "PUT", body: "1", headers: bearer("writer") };
+    const refused = await direct.call("/v1/kv/plain/k", put);
+    expect([refused.status, (await refused.json()).code]).toEqual([409, "no-such-bucket"]);
+    const shown = await direct.call("/v1/buckets/plain", { headers: bearer("admin") });
+    expect(shown.headers.get("X-Bucket")).toBe("missing");
     const admin = new HutchClient({ urls: [closed.node.url], token: tokenOf("admin") });
     await admin.ensure(kinds);
     const client = new HutchClient({ urls: cluster.urls, token: tokenOf("writer") });

@@ -6,6 +6,7 @@ import { SimCluster } from "../../src/simulator/cluster.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
 import { createNodeJobs } from "../../src/node/node-jobs.ts";
 import { FarCalls, originOf } from "../../src/simulator/far-calls.ts";
+import type { TwoTokens } from "./two-tokens.ts";
 
 export const SHOP = "shop";
 /** One way, between any two machines of different clusters. */
@@ -21,6 +22,7 @@ export class LinkedClusters {
     flags: Flags = {},
     nodes = 3,
     parametersOf: (name: string) => Partial<NodeParameters> = () => ({}),
+    tokens?: TwoTokens,
   ) {
     const jobs = createNodeJobs(zstdCompression);
     this.world = new SimWorld(seed, { jobs });
@@ -34,6 +36,7 @@ export class LinkedClusters {
         ports: (machine) => ({
           outbound: calls.outboundOf(machine),
           parameters: parametersOf(machine.name),
+          ...(tokens && { access: tokens.accessOf(machine.clock) }),
         }),
         flags: { cluster: name, linkCheckMs: "5s", ...flags },
       });

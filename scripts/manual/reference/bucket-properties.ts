@@ -108,7 +108,7 @@ const POLICIES: Readonly<Record<CachePolicy, string>> = {
   "no-eviction": `no key; the write is ${problem("cache-full")}`,
 };
 
-const INTRO = `A bucket exists as soon as a key is written to it, and has the defaults below. \`hutch buckets set NAME\` and [\`PATCH /v1/buckets/NAME\`](rest.md#buckets) change the named properties for the whole cluster. \`PUT\` also resets the others to their defaults, and is refused if it omits the \`links\` or \`readOnly\` that a bucket has. One that names no kind keeps \`"strong": false\`, and the \`strong\` that a Redis write has set.`;
+const INTRO = `A [new bucket](security.md#missing-buckets) has the defaults below. \`hutch buckets set NAME\` and [\`PATCH /v1/buckets/NAME\`](rest.md#buckets) create it if necessary, and change the named properties for the whole cluster. \`PUT\` also resets the others to their defaults, and is refused if it omits the \`links\` or \`readOnly\` that a bucket has. One that names no kind keeps \`"strong": false\`, and the \`strong\` that a Redis write has set.`;
 
 const COMBINATIONS = `These combinations are ${problem("bad-property")}:
 

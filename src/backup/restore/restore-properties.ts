@@ -16,6 +16,7 @@ import { takesProperties } from "./restore-route.ts";
 export class OtherKindError extends HutchError {
   /** The tombstones of an ordinary bucket keep it from becoming strong (`continues-timeline.ts`). */
   readonly mustAwaitCollection: boolean;
+  readonly isStrongHere: boolean;
 
   constructor(target: string, here: BucketProperties, saved: BucketProperties) {
     super(
@@ -23,6 +24,7 @@ export class OtherKindError extends HutchError {
       `Cannot restore into bucket "${target}": it is ${kindOf(here)} here and ${kindOf(saved)} in the backup`,
     );
     this.mustAwaitCollection = saved.strong && !here.cache;
+    this.isStrongHere = here.strong;
   }
 }
 

@@ -12,7 +12,7 @@ import type { BucketPlan } from "./plan.ts";
 
 /** The restore takes the whole bucket, whichever keys were selected, because the deletion does so too. */
 export function stepsToSavedKind(
-  { mustAwaitCollection }: OtherKindError,
+  { mustAwaitCollection, isStrongHere }: OtherKindError,
   { saved, target }: BucketPlan,
   { place, manifest }: Backup,
   options: Options,
@@ -26,6 +26,7 @@ export function stepsToSavedKind(
   return [
     `to replace ${target} with the saved bucket, which deletes the keys that it has now, stop its writers, and then:`,
     `  hutch buckets delete ${target} --with-keys${flags}`,
+    ...(isStrongHere ? [`  hutch buckets delete ${target}${flags}`] : []),
     ...(mustAwaitCollection ? [wait] : []),
     `  ${restore}${as} --undelete${flags}`,
     "or keep it, and give its clients a new bucket at once:",

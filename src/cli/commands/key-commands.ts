@@ -161,14 +161,15 @@ export const KEY_COMMANDS: Commands = {
       .command("buckets")
       .summary("list buckets, show and set their properties")
       .description(
-        "Lists buckets, shows and sets their properties. A bucket needs no creation: any name works at once.",
+        "Lists and creates buckets, shows and sets their properties. " +
+          "A write creates its bucket too, unless its token lacks the role admin.",
       )
       .examples("hutch buckets", "hutch buckets show demo", "hutch buckets set demo --ttl 7d");
     clientCommand(buckets, "list", "list the buckets (the default)", {
       isDefault: true,
     })
       .description(
-        "Lists the buckets that hold keys or have properties of their own. Waits up to 30 s " +
+        "Lists the buckets. Waits up to 30 s " +
           "for fresh sizes, and marks those that are still old.",
       )
       .option(...NO_SIZE_WAIT)
@@ -186,7 +187,10 @@ export const KEY_COMMANDS: Commands = {
       .description(
         "Deletes the properties of an empty bucket, or deletes a cache with all its keys.",
       )
-      .option("--with-keys", "first delete all keys of the bucket")
+      .option(
+        "--with-keys",
+        "first delete all keys; a strong bucket then stays until the command is repeated",
+      )
       .option(...YES)
       .examples("hutch buckets delete demo --yes")
       .does(async () => (await import("../keys/buckets.ts")).deleteBucket);
@@ -260,8 +264,10 @@ export const KEY_COMMANDS: Commands = {
 
 function addSet(buckets: HutchCommand): void {
   const brief = { without: `${USUALLY.without} cache-policy siblings-max quota-bytes force` };
-  clientCommand(buckets, "set <BUCKET>", "set properties of a bucket", { brief })
-    .description("Sets the named properties of a bucket on all nodes, and keeps the others.")
+  clientCommand(buckets, "set <BUCKET>", "create a bucket, or set its properties", { brief })
+    .description(
+      "Creates the bucket if it is missing. Sets the named properties on all nodes, and keeps the others.",
+    )
     .option("--n <NUMBER>", "replication factor, 1 to 15")
     .option("--conflicts <siblings|lww>", "keep siblings, or last write wins")
     .option("--blind-put <supersede|sibling>", "effect of a PUT without a context")

@@ -52,9 +52,8 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
 
 /** Other stores need a command that creates a bucket. */
 const CREATING: ReadonlySet<string> = new Set(["create", "new", "add", "make"]);
-const NO_CREATION =
-  "a bucket needs no creation: `hutch put BUCKET/KEY VALUE` writes to it, and `hutch buckets set BUCKET` sets " +
-  "its properties";
+const CREATION =
+  "`hutch buckets set BUCKET` creates a bucket, and `hutch put BUCKET/KEY VALUE` writes to it";
 
 const OTHER_OPTIONS: OtherWords = {
   port: ["listen", "base-port", "url"],
@@ -231,7 +230,7 @@ export class HutchCommand extends Command {
     const mistake = this.#unknownCommand(word);
     const { message, advice } = mistake;
     if (this.name() === "buckets" && CREATING.has(word.toLowerCase()))
-      return new TypingMistake(message, NO_CREATION);
+      return new TypingMistake(message, CREATION);
     if (this.name() !== "keys") return mistake;
     const bucket = bucketNameMistake(word) === "" ? word : "BUCKET";
     return new TypingMistake(

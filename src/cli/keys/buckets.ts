@@ -179,8 +179,6 @@ export function sizeLines(size: BucketSize | undefined, waitedMs: number): reado
 
 export async function setBucket(bucket: string, options: Options): Promise<void> {
   const change = changeFrom(options);
-  if (Object.keys(change).length === 0)
-    throw new HutchError("usage", "Cannot set nothing: name a property, such as --ttl 7d");
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const path = pathOf(bucket) + (options["force"] === true ? "?force=1" : "");
   const answer = await client.ask("PATCH", path, change).catch((thrown: unknown) => {
@@ -207,14 +205,24 @@ export async function deleteBucket(bucket: string, options: Options): Promise<vo
         { cause },
       );
     });
+    if (await isStrong(bucket, options))
+      return note(
+        `the keys are deleted; bucket ${bucket} stays strong, so that a late write cannot make it ordinary ` +
+          "before a restore; repeat the command to delete the bucket too",
+      );
     refusal = await deleteIfEmpty(bucket, options);
   }
-  if (refusal === undefined) return note(`bucket ${bucket} has the default properties again`);
+  if (refusal === undefined) return note(`bucket ${bucket} is deleted`);
   const withTheirKeys = `hutch buckets delete ${bucket} --with-keys${connectionFlags(options)}`;
   const [why, advice] = withKeys
     ? ["keys were written meanwhile", "stop its writers, and repeat the command"]
     : ["it holds keys", `\`${withTheirKeys}\` deletes them too`];
   throw new TypingMistake(`Cannot delete bucket "${bucket}": ${why}`, advice, refusal.code);
+}
+
+async function isStrong(bucket: string, options: Options): Promise<boolean> {
+  const client = connect(options, ANSWER_TIMEOUT_MS);
+  return ((await client.json(pathOf(bucket))) as BucketProperties).strong;
 }
 
 /** Returns the node's refusal if the bucket holds keys. */

@@ -4,7 +4,8 @@
  *   read every bucket -> refuse resized caches -> PATCH each bucket that differs
  *   a failed PATCH -> read again -> done if the bucket matches now, else retry or throw
  *
- * - A bucket that already has its properties is only read, so the role `read` is enough then.
+ * - A bucket that exists and has its properties is only read, so the role `read` is enough then.
+ * - A missing bucket whose declaration has only defaults gets an empty PATCH, which leaves the properties to a restore.
  * - The error for one bucket also names all others that still differ, so that one failed start shows all that is to do.
  * - A property that is not declared keeps its value.
  * - A declared kind is set even if it is the default, so that no Redis write changes it. Without the role
@@ -27,6 +28,8 @@ const ENSURE_ATTEMPTS_MAX = 6;
 const PAUSE_MS_MIN = 100;
 /** The properties by which an ordinary bucket is chosen. */
 const KIND = ["strong", "conflicts", "consistency", "cache"];
+/** The header that marks a missing bucket. It is kept beside the properties, under the same name. */
+const MISSING = "X-Bucket";
 const EMPTIES = "another size or policy empties the cache";
 
 type Properties = Readonly<Record<string, unknown>>;
@@ -83,13 +86,15 @@ class DeclaredBucket {
     for (let attempt = 1; ; attempt++) {
       try {
         const actual = await this.#send("GET");
-        const differs = this.#differsFrom(actual);
+        const isOther = this.#differsFrom(actual);
+        const differs = isOther || actual[MISSING] === true;
         if (!differs) await this.#chooseKind(actual);
         if (!differs || !isSetting) return differs;
         if (this.isResizeRefused)
           throw this.#refusal(`${EMPTIES}; pass "resizeCaches", or run: ${this.command()}`);
         if (refusal !== undefined) throw refusal;
-        await this.#send("PATCH", JSON.stringify(this.#declared));
+        await this.#send("PATCH", isOther ? JSON.stringify(this.#declared) : "{}");
+        if (!isOther) await this.#chooseKind(actual);
         return true;
       } catch (thrown) {
         if (!(thrown instanceof RequestError) || thrown.status === 0) throw thrown;
@@ -116,8 +121,11 @@ class DeclaredBucket {
   async #send(method: "GET" | "PATCH", body?: string): Promise<Properties> {
     const json = body !== undefined && { headers: { "Content-Type": "application/json" }, body };
     const request = { method, path: bucketPath("buckets", this.name), ...json };
-    // The OpenAPI document defines the response.
-    return (await this.#calls.any(request, false, this.#options, readJson)) as Properties;
+    return this.#calls.any(request, false, this.#options, async (response) => ({
+      // The OpenAPI document defines the response.
+      ...((await readJson(response)) as Properties),
+      [MISSING]: response.headers.get(MISSING) === "missing",
+    }));
   }
 
   #differsFrom(actual: Properties): boolean {

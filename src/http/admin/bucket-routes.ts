@@ -1,4 +1,4 @@
-/** `/v1/buckets`: the properties of buckets. A bucket needs none to be used. */
+/** `/v1/buckets`: the properties of buckets. */
 import { z } from "zod";
 import { HutchError } from "../../base/errors.ts";
 import { parseWord } from "../../base/text/spellings.ts";
@@ -10,7 +10,7 @@ import {
 } from "../../quorum/operation.ts";
 import { checkDefaultConsistency } from "../../quorum/parse-consistency.ts";
 import { requireType } from "../text/accept.ts";
-import { emptyAnswer, jsonAnswer } from "../exchange/answers.ts";
+import { type HeaderBlock, emptyAnswer, jsonAnswer } from "../exchange/answers.ts";
 import type { KvApi } from "../api/kv-api.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { SAVED_TIME } from "../keys/backup-routes.ts";
@@ -24,6 +24,7 @@ import {
   BUCKET_WRITE,
   JSON_PROBLEMS,
   NAMED_WRITE,
+  get,
   jsonBody,
   view,
 } from "../exchange/route-rows.ts";
@@ -151,7 +152,8 @@ export const bucketRoutes: readonly Route[] = [
     problems: ["not-acceptable", "unavailable"],
   },
   {
-    ...view(BUCKET, "Get the properties of a bucket", showBucket),
+    ...get(BUCKET, "Get the properties of a bucket", showBucket),
+    responseHeaders: ["X-Bucket"],
     data: BUCKET_READ,
     answers: SET.answers,
     problems: ["bad-bucket", "not-acceptable", "unavailable"],
@@ -166,7 +168,7 @@ export const bucketRoutes: readonly Route[] = [
   {
     method: "PATCH",
     ...SET,
-    summary: "Change some properties of a bucket",
+    summary: "Create a bucket, or change some of its properties",
     query: FORCE_QUERY,
     handle: (exchange) => setBucket(exchange, "patch"),
   },
@@ -216,12 +218,16 @@ async function listOwnBuckets({ grant, services: { kv } }: Exchange): Promise<ob
   return { buckets: names.map((name, at) => ({ name, ...shownOf(kv, name), size: sizes?.[at] })) };
 }
 
-async function showBucket(exchange: Exchange): Promise<object> {
+async function showBucket(exchange: Exchange): Promise<Response> {
+  requireType(exchange.header("accept"), ["application/json"]);
   const { kv } = exchange.services;
   const name = bucketOf(exchange, PREFIX);
+  // A wrong "missing" does no harm to a client that may create the bucket.
+  const exists = exchange.needsBucket ? await kv.missing.exists(name) : kv.missing.existsHere(name);
   const properties = kv.buckets.properties(name);
   const sizes = await kv.buckets.sizes?.([name]);
-  return { ...properties, size: sizes?.[0] };
+  const headers: HeaderBlock = exists ? {} : { "X-Bucket": "missing" };
+  return jsonAnswer(exchange, { ...properties, size: sizes?.[0] }, 200, headers);
 }
 
 async function listCaches({ grant, services: { kv } }: Exchange): Promise<object> {

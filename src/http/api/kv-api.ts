@@ -35,6 +35,7 @@ export interface KvApi extends CommandStore {
   readonly buckets: CommandStore["buckets"] & BucketApi;
   /** The same keys for Redis clients. */
   readonly redis: CommandStore;
+  readonly missing: MissingBucketApi;
   readonly automaticKind: AutomaticKindApi;
   readonly backups: BackupApi;
   readonly points: RecoveryPointApi;
@@ -47,6 +48,16 @@ interface LateWriteApi extends Stalls {
   expectCaller(caller: Caller): Promise<void>;
   /** Throws for some seconds after a very long pause. */
   expectAwake(): void;
+}
+
+/** Only the role `admin` creates a bucket. `keys` and `redis` obey `WriteRequest.needsBucket` by themselves. */
+interface MissingBucketApi {
+  /** False may be out of date. */
+  existsHere(bucket: string): boolean;
+  /** Asks the members that are up before it says false. */
+  exists(bucket: string): Promise<boolean>;
+  /** Throws `no-such-bucket`, or `unavailable` if the node cannot tell. */
+  expect(bucket: string): Promise<void>;
 }
 
 /** The first Redis write makes its bucket strong, unless someone has chosen its kind. */
@@ -154,7 +165,7 @@ interface BucketApi {
   names(): readonly string[];
   /** Every bucket of the cluster that holds a key or has properties; throws if the list may be incomplete. */
   all(): Promise<readonly InventoryBucket[]>;
-  /** Replaces (`put`) or changes (`patch`) the explicitly set properties, durably. */
+  /** Replaces (`put`) or changes (`patch`) the explicitly set properties, durably. An empty patch only creates. */
   set(
     bucket: string,
     mode: "put" | "patch",

@@ -109,6 +109,11 @@ export class Exchange extends RequestContext implements WaitObserver {
     return !this.head.hasOnlyCommonOptions || this.hasQuery;
   }
 
+  /** Creating a bucket takes the role `admin`, on a node that has tokens. */
+  get needsBucket(): boolean {
+    return this.grant?.has("admin") === false;
+  }
+
   get isGone(): boolean {
     return this.signal.aborted;
   }

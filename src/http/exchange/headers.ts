@@ -99,6 +99,7 @@ export function writeRequestOf(
   const request = emptyWrite(kind, consistency, timeoutMs);
   request.session = session;
   request.caller = exchange;
+  request.needsBucket = exchange.needsBucket;
   if (kind === "put") request.contentType = contentTypeOf(exchange);
   addOptions(exchange, request);
   return observed(exchange, request);

@@ -50,6 +50,7 @@ export const RESPONSE_HEADERS = {
   "X-Meta-NAME": "The user metadata of the value.",
   "X-Tombstone":
     "With HTTP 404: the key was deleted or has expired, and the causal context covers that version.",
+  "X-Bucket": "With the properties of a bucket, `missing` says that it does not exist.",
   "Content-Range": "With HTTP 206, the returned byte range. With HTTP 416, the size of the value.",
   Location: "With HTTP 201, the new key. With HTTP 202, the job.",
   "Retry-After": "With HTTP 429 and 503, the seconds to wait before a retry.",

@@ -63,6 +63,7 @@ export const WRITE_PROBLEMS = [
   "cache-full",
   "quota-exceeded",
   "read-only",
+  "no-such-bucket",
 ] as const;
 
 /** A write that returns the value chooses among siblings as a read does. */

@@ -242,6 +242,7 @@ function operationOf(
   if (input.op === "get") return { bucket, key, write: undefined };
   const write = { ...emptyWrite(input.op, consistency, timeoutOf(exchange)), ...members };
   write.caller = exchange;
+  write.needsBucket = exchange.needsBucket;
   return { bucket, key, write: observed(exchange, write) };
 }
 

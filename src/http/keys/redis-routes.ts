@@ -53,6 +53,7 @@ const COMMAND = {
     ...KEY_PROBLEMS,
     ...JSON_PROBLEMS,
     "wrong-type",
+    "no-such-bucket",
     "kind-not-chosen",
     "too-many-buckets",
     "quota-exceeded",
@@ -148,6 +149,7 @@ function subscribe(
 
 /** Only a command knows whether it writes, so the checks for a request that writes are made here. */
 class HttpCaller extends TokenCaller {
+  readonly needsBucket: boolean;
   readonly #exchange: Exchange;
 
   constructor(exchange: Exchange) {
@@ -159,6 +161,7 @@ class HttpCaller extends TokenCaller {
       audit,
       (costMs) => addCost(exchange, costMs),
     );
+    this.needsBucket = exchange.needsBucket;
     this.#exchange = exchange;
   }
 

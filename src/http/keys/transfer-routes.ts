@@ -273,7 +273,7 @@ class Import {
 
   async run(): Promise<void> {
     const exchange = this.#exchange;
-    const { bodies, room, limits, turns } = exchange.services;
+    const { bodies, kv, room, limits, turns } = exchange.services;
     const lanes = new KeyLanes(limits.concurrentWritesMax, exchange);
     const options = {
       ...rowOptionsOf(exchange),
@@ -281,7 +281,7 @@ class Import {
       warnings: this.warnings,
       valueBytesMax: wholeBytesMax(this.#properties),
     };
-    const takesPages = exchange.services.kv.backups.takesPages(this.#bucket);
+    const takesPages = kv.backups.takesPages(this.#bucket);
     const slice = turns.begin();
     try {
       for await (const rows of this.warnings.watching(readRows(bodies.chunks(exchange), options))) {
@@ -293,6 +293,8 @@ class Import {
             this.#fail(row, room.tooLarge(), undefined);
             continue;
           }
+          if (exchange.needsBucket && !kv.missing.existsHere(this.#bucket))
+            await kv.missing.expect(this.#bucket);
           await room.untilThereIs(row.json.length);
           exchange.requireCaller();
           exchange.requireAllowed();

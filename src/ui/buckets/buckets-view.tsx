@@ -72,7 +72,9 @@ export function BucketsView() {
       <Failure words={error} onAgain={again} />
       {value === undefined && error === "" && <p aria-busy="true">Loading…</p>}
       {value?.length === 0 && (
-        <p class="card empty">There are no buckets. The first write to a bucket creates it.</p>
+        <p class="card empty">
+          There are no buckets. The first write creates one, unless its token lacks the role admin.
+        </p>
       )}
       {value !== undefined && value.length > 0 && <BucketList buckets={value} />}
     </>

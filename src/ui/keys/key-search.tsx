@@ -68,7 +68,7 @@ function useTyped(shown: string, bucket: string): Typed {
   return { field, text: typed ?? shown, type };
 }
 
-/** Any bucket works without being made first, so any name may be typed. */
+/** A write may create its bucket, so any name may be typed. */
 function BucketField({ at, buckets }: KeySearchProps): preact.JSX.Element {
   const { field, text, type } = useTyped(at.bucket, at.bucket);
   const choose = (name: string): void => {

@@ -100,8 +100,13 @@ test("a lease in an ordinary bucket leads to a strong one", async () => {
 
 test("the commands of other stores lead to those for buckets and their keys", async () => {
   const creation = expectExit(await run("buckets create users"), 64).stderr;
-  expect(creation).toContain("try: a bucket needs no creation");
-  await follow(creation.replace("BUCKET/KEY", "users/anna"), "--url", store.url);
+  expect(creation).toContain("try: `hutch buckets set BUCKET` creates a bucket");
+  for (const advice of creation.split(", and "))
+    await follow(
+      advice.replace("BUCKET/KEY", "users/anna").replace("BUCKET", "users"),
+      "--url",
+      store.url,
+    );
   const [, listing] = /try: `hutch ([^`]*)`/.exec((await run("keys users")).stderr)!;
   expect((await run(listing!)).stdout).toBe("anna\n");
 });

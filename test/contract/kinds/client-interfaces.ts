@@ -17,6 +17,7 @@ const REDIS_ERRORS = {
   "value-too-large": /use a GET or a PUT of the key itself/,
   "bad-request": /it is a cache/,
   "wrong-type": /^WRONGTYPE|holds a CRDT|drop the siblings/,
+  "no-such-bucket": /it does not exist; check the name/,
   "disk-full": /disk/,
 };
 

@@ -10,6 +10,7 @@ import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { standingPlatform } from "../../support/fakes/clock-platform.ts";
 import { LinkedClusters } from "../../support/linked-clusters.ts";
+import type { TwoTokens } from "../../support/two-tokens.ts";
 import { BUCKETS, type BucketName, isLinked } from "./buckets.ts";
 
 /** In virtual time. A watch that is still open then has missed what its reader waits for. */
@@ -40,10 +41,18 @@ export class Site {
     kind: BucketName,
     flags: Flags = {},
     bucket: string = kind,
+    tokens?: TwoTokens,
   ) {
     const names = isLinked(kind) ? ["home", "away"] : ["home"];
     const all = { redisBuckets: bucket, memtableBytes: "1MiB", ...flags };
-    this.clusters = new LinkedClusters(`${seed}/${kind}/${nodes}`, names, all, nodes);
+    this.clusters = new LinkedClusters(
+      `${seed}/${kind}/${nodes}`,
+      names,
+      all,
+      nodes,
+      undefined,
+      tokens,
+    );
     this.at = this.create(kind, bucket);
   }
 

@@ -13,20 +13,13 @@ const KEYS = Array.from({ length: 40 }, (_, key) => key);
 test("each call gets its user's token and its bucket's prefix", () =>
   withDirectory(async (directory) => {
     const file = join(directory, "tokens.json");
-    const tokenFor = async (bucket: string) => {
-      const out = join(directory, bucket);
-      await hutch([
-        "token",
-        "create",
-        "--role=read,write",
-        `--id=${bucket}`,
-        `--bucket=${bucket}`,
-        `--file=${file}`,
-        `--out=${out}`,
-      ]);
+    const tokenFor = async (id: string, rights = ["--role=read,write", `--bucket=${id}`]) => {
+      const out = join(directory, id);
+      await hutch(["token", "create", ...rights, `--id=${id}`, `--file=${file}`, `--out=${out}`]);
       return readFileSync(out, "utf8").trim();
     };
     const [ann, bob] = [await tokenFor("ann-notes"), await tokenFor("bob-notes")];
+    const token = await tokenFor("ops", ["--role=admin"]);
     const user = new AsyncLocalStorage<string>();
     const send: Send = (url, init) =>
       fetch(url.replace("/kv/notes/", "/kv/ann-notes/"), {
@@ -40,6 +33,8 @@ test("each call gets its user's token and its bucket's prefix", () =>
         const put = (key: number) => user.run(ann, () => client.bucket("notes").put(`${key}`, key));
         const get = (key: number) =>
           user.run(key % 2 ? bob : ann, () => client.bucket("ann-notes").get(`${key}`));
+        const operator = new HutchClient({ urls: [cluster.url(0)], token });
+        await eventually(() => operator.ensure({ "ann-notes": {} }));
         await eventually(() => put(-1));
         await Promise.all(KEYS.map(put));
         expect(await Promise.all(KEYS.map((key) => get(key).catch(({ code }) => code)))).toEqual(

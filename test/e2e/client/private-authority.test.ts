@@ -30,6 +30,9 @@ beforeAll(async () => {
   const token = readFileSync(at("deploy/operator/operator.token"), "utf8").trim();
   const operator = new HutchClient({ urls: [node.url], token, ca: RIGHT_CA });
   await operator.ensure({ files: { valueBytesMax: 2 ** 30 } });
+  for (const runtime of ["node", "bun"])
+    for (const use of ["", "-watched", "-cache", "-next"])
+      await operator.ensure({ [runtime + use]: {} });
 });
 
 afterAll(async () => {

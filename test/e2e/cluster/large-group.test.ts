@@ -147,6 +147,7 @@ testUnless(WHY_NO_S3)("the colon survives the scope of a token and the keys of S
     "room7/",
   );
   const store = await site.node(["--auth-tokens", tokens]);
+  expectExit(await store.with(admin).run("buckets", "set", BUCKET), 0);
   expectExit(await store.with(scoped).run("put", `${BUCKET}/room7/1`, "hello"), 0);
   for (const path of ["rooms/room7/1", `${BUCKET}/room8/1`])
     expectFailure(await store.with(scoped).run("put", path, "hello"), "not good for this place");

@@ -60,6 +60,8 @@ describe("a node with auth-tokens", () => {
       const put = { method: "PUT", body: "v" };
       expect((await send("/v1/kv/users/eu/a", "", put)).status).toBe(401);
       expect((await send("/v1/kv/users/us/a", app, put)).status).toBe(403);
+      expect((await send("/v1/kv/users/eu/a", app, put)).status).toBe(409);
+      expect((await send("/v1/kv/users/eu/a", ops, put)).status).toBe(204);
       expect((await send("/v1/kv/users/eu/a", app, put)).status).toBe(204);
       // Twice, so that the answer is one of those that are kept.
       for (let i = 0; i < 4; i++) expect((await send("/v1/kv/users/eu/a", ops)).status).toBe(200);

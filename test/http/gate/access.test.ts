@@ -42,6 +42,7 @@ async function guarded(
   const lines: [event: string, fields: LogFields][] = [];
   const auditSink = (event: string, fields: LogFields) => void lines.push([event, fields]);
   const made = await fixture({ access, auditSink, clock, ...options }, shared);
+  for (const bucket of ["demo", "users"]) await made.kv.buckets.set(bucket, "patch", {});
   return { ...made, clock, access, lines };
 }
 
@@ -255,7 +256,7 @@ describe("places", () => {
     const names = async (headers: Record<string, string>) =>
       (await jsonOf(await send("GET /v1/buckets", null, headers))).buckets.map((b: any) => b.name);
     expect(await names(eu)).toEqual(["users"]);
-    expect((await names(boss)).toSorted()).toEqual(["other", "users"]);
+    expect((await names(boss)).toSorted()).toEqual(["demo", "other", "users"]);
     await problemOf(await send("GET /v1/buckets/other", null, eu), 403, "forbidden");
     await problemOf(await send("GET /v1/cluster/ring?key=users/us", null, eu), 403, "forbidden");
     expect(await statusOf(send("GET /v1/cluster/ring?key=users/eu/a", null, eu))).toBe(200);

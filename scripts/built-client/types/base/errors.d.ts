@@ -10,7 +10,7 @@
 /** `safe`: nothing was done, try again. `safe-with-idempotency-key`: the outcome is unknown. `no`: it cannot work. */
 export type Retry = "safe" | "safe-with-idempotency-key" | "no";
 /** The codes that REST clients can see. Frozen: clients match on them. */
-export declare const REST_CODES: readonly ["bad-key", "bad-key-encoding", "bad-bucket", "bad-consistency", "bad-ttl", "bad-timeout", "bad-context", "context-mismatch", "bad-json", "unknown-field", "bad-cursor", "bad-session", "bad-property", "bad-request", "unauthenticated", "forbidden", "key-not-found", "no-such-route", "no-such-job", "no-such-snapshot", "method-not-allowed", "not-acceptable", "body-timeout", "too-many-siblings", "wrong-type", "too-old", "layout-conflict", "would-underreplicate", "duplicate-node-id", "node-alive", "bucket-not-empty", "kind-not-chosen", "too-many-buckets", "link-conflict", "read-only", "snapshot-conflict", "precondition-failed", "value-too-large", "key-too-long", "unsupported-encoding", "unsupported-media-type", "range-not-satisfiable", "wrong-cluster", "idempotency-mismatch", "rate-limited", "metadata-too-large", "internal", "data-corrupt", "not-implemented", "unavailable", "absence-unproven", "session-unsatisfied", "overloaded", "shutting-down", "clock-skew", "write-indeterminate", "read-timeout", "disk-full", "cache-full", "quota-exceeded"];
+export declare const REST_CODES: readonly ["bad-key", "bad-key-encoding", "bad-bucket", "bad-consistency", "bad-ttl", "bad-timeout", "bad-context", "context-mismatch", "bad-json", "unknown-field", "bad-cursor", "bad-session", "bad-property", "bad-request", "unauthenticated", "forbidden", "key-not-found", "no-such-route", "no-such-job", "no-such-snapshot", "method-not-allowed", "not-acceptable", "body-timeout", "too-many-siblings", "wrong-type", "too-old", "layout-conflict", "would-underreplicate", "duplicate-node-id", "node-alive", "no-such-bucket", "bucket-not-empty", "kind-not-chosen", "too-many-buckets", "link-conflict", "read-only", "snapshot-conflict", "precondition-failed", "value-too-large", "key-too-long", "unsupported-encoding", "unsupported-media-type", "range-not-satisfiable", "wrong-cluster", "idempotency-mismatch", "rate-limited", "metadata-too-large", "internal", "data-corrupt", "not-implemented", "unavailable", "absence-unproven", "session-unsatisfied", "overloaded", "shutting-down", "clock-skew", "write-indeterminate", "read-timeout", "disk-full", "cache-full", "quota-exceeded"];
 /** The status and title of each of `REST_CODES`. This file does not read it, so the client's bundle omits it. */
 export declare const PROBLEM_KINDS: {
 	readonly "bad-key": {
@@ -132,6 +132,10 @@ export declare const PROBLEM_KINDS: {
 	readonly "node-alive": {
 		readonly status: 409;
 		readonly title: "Node is alive";
+	};
+	readonly "no-such-bucket": {
+		readonly status: 409;
+		readonly title: "No such bucket";
 	};
 	readonly "bucket-not-empty": {
 		readonly status: 409;

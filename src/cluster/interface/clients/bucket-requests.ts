@@ -51,7 +51,10 @@ export class BucketRequests {
     options?: { readonly isForced: boolean },
   ): Promise<BucketProperties> {
     this.#gate.admitChange();
-    await this.#parts.bucketAdmin.set(bucketName, mode, properties, options);
+    const { bucketAdmin } = this.#parts;
+    if (mode === "patch" && Object.keys(properties).length === 0)
+      await bucketAdmin.create(bucketName);
+    else await bucketAdmin.set(bucketName, mode, properties, options);
     return this.properties(bucketName);
   }
 

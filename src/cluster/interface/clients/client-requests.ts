@@ -38,6 +38,7 @@ import { BucketRequests } from "./bucket-requests.ts";
 import { KeyRequests } from "./key-requests.ts";
 import { LateWrites } from "./late-writes.ts";
 import { ListingRequests } from "./listing-requests.ts";
+import { MissingBuckets } from "./missing-buckets.ts";
 import { RedisDatabases } from "./redis-databases.ts";
 
 export class ClientRequests implements Mechanism {
@@ -49,6 +50,7 @@ export class ClientRequests implements Mechanism {
   readonly points: RecoveryPoints;
   readonly listings: ListingRequests;
   readonly buckets: BucketRequests;
+  readonly missing: MissingBuckets;
   readonly redis: RedisDatabases;
   readonly automaticKind: AutomaticKind;
   readonly backups: KeyRestore;
@@ -109,6 +111,7 @@ export class ClientRequests implements Mechanism {
     const bucketAdmin = new BucketAdmin(node, listing, caches, this.voter, exchange, layouts);
     const bucketParts = { bucketAdmin, inventory, sizes, caches, bounded };
     this.buckets = new BucketRequests(node, gate, bucketParts);
+    this.missing = new MissingBuckets(node, gate, exchange);
 
     const parts = {
       shared,
@@ -117,6 +120,7 @@ export class ClientRequests implements Mechanism {
       chunkWrites,
       bucketAdmin,
       quota: new Quota(node, sizes),
+      missing: this.missing,
     };
     this.backups = new KeyRestore(parts, marks);
     const late = (this.lateWrites = new LateWrites(node, guard));

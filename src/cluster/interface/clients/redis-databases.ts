@@ -27,15 +27,16 @@ import type { BucketRequests } from "./bucket-requests.ts";
 import type { KeyRequests } from "./key-requests.ts";
 import type { LateWrites } from "./late-writes.ts";
 import type { ListingRequests } from "./listing-requests.ts";
+import { type MissingBuckets, NO_ACKS } from "./missing-buckets.ts";
 
 /** The pauses of a command that waits for a change of kind. Each is twice the one before. */
 const PAUSE_MS = { first: 2, longest: 64 };
-const NO_ACKS = { n: 0, ok: 0, primary: 0, hinted: 0, durable: 0 };
 
 interface Parts {
   readonly keys: KeyRequests;
   readonly listings: ListingRequests;
   readonly buckets: BucketRequests;
+  readonly missing: MissingBuckets;
   readonly automaticKind: AutomaticKind;
   readonly lateWrites: LateWrites;
 }
@@ -46,11 +47,14 @@ export class RedisDatabases implements CommandStore {
   readonly buckets: BucketRequests;
   readonly lateWrites: LateWrites;
   readonly #automatic: AutomaticKind;
+  readonly #missing: MissingBuckets;
   readonly #node: LocalNode;
   readonly #keys: KeyRequests;
   readonly #listings: ListingRequests;
 
-  constructor(node: LocalNode, { keys, listings, buckets, automaticKind, lateWrites }: Parts) {
+  constructor(node: LocalNode, parts: Parts) {
+    const { keys, listings, buckets, missing, automaticKind, lateWrites } = parts;
+    this.#missing = missing;
     this.#node = node;
     this.#keys = keys;
     this.#listings = listings;
@@ -105,7 +109,7 @@ export class RedisDatabases implements CommandStore {
       this.#pastChange(bucket, request.timeoutMs, (deadlineMonoMs) =>
         this.#writeOnceDecided(bucket, key, request, senders, deadlineMonoMs),
       );
-    if (!this.#automatic.isDecided(bucket)) return patiently();
+    if (!this.#isReady(bucket, request)) return patiently();
     const write = (): Promise<WriteResult> =>
       new Promise((resolve, reject) =>
         this.#keys.writes.write(bucket, key, request, {
@@ -116,6 +120,11 @@ export class RedisDatabases implements CommandStore {
     return Attendance.write(this.lateWrites, senders, write);
   }
 
+  #isReady(bucket: string, { needsBucket }: WriteRequest): boolean {
+    if (needsBucket === true && !this.#missing.existsHere(bucket)) return false;
+    return this.#automatic.isDecided(bucket);
+  }
+
   async #writeOnceDecided(
     bucket: string,
     key: Uint8Array,
@@ -123,9 +132,10 @@ export class RedisDatabases implements CommandStore {
     senders: readonly Attendance[],
     deadlineMonoMs: number,
   ): Promise<WriteResult> {
-    if (!this.#automatic.isDecided(bucket)) {
+    if (!this.#isReady(bucket, request)) {
       const unchanged = await this.#tryOut(bucket, key, this.#forKind(bucket, request));
       if (unchanged !== undefined) return unchanged;
+      if (request.needsBucket === true) await this.#missing.expect(bucket);
       await this.#automatic.decide(bucket, deadlineMonoMs);
     }
     return Attendance.write(this.lateWrites, senders, () =>
@@ -134,8 +144,8 @@ export class RedisDatabases implements CommandStore {
   }
 
   /**
-   * A command that is refused or stores nothing changes no kind. So it runs on a read of its key first, and if it
-   * leaves that as it is, the read is all that it needs.
+   * A command that is refused or stores nothing needs no bucket, and changes no kind. So it runs on a read of its key
+   * first, and if it leaves that as it is, the read is all that it needs.
    */
   async #tryOut(
     bucket: string,

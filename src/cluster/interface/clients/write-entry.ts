@@ -26,6 +26,7 @@ import { type QuotaParts, writeAboveQuota } from "../../whole-buckets/sizes/abov
 import type { Quota } from "../../whole-buckets/sizes/quota.ts";
 import type { BoundedReads } from "./bounded-reads.ts";
 import type { LateWrites } from "./late-writes.ts";
+import type { KeyReader, MissingBuckets } from "./missing-buckets.ts";
 
 export interface WriteParts {
   readonly shared: Coordination;
@@ -34,7 +35,8 @@ export interface WriteParts {
   readonly late: LateWrites;
   readonly quota: Quota;
   readonly bounded: BoundedReads;
-  readonly keys: QuotaParts["keys"];
+  readonly missing: MissingBuckets;
+  readonly keys: QuotaParts["keys"] & KeyReader;
   readonly buckets: QuotaParts["buckets"];
 }
 
@@ -50,6 +52,25 @@ export class WriteEntry {
   }
 
   write(
+    bucketName: string,
+    key: Uint8Array,
+    request: WriteRequest,
+    waiter: Waiter<WriteResult>,
+  ): void {
+    const { missing, keys } = this.#parts;
+    if (request.needsBucket !== true || missing.existsHere(bucketName))
+      return this.#list(bucketName, key, request, waiter);
+    missing
+      .intercept(keys, bucketName, key, request)
+      .then((result) =>
+        result === undefined
+          ? this.#list(bucketName, key, request, waiter)
+          : waiter.resolve(result),
+      )
+      .catch((thrown: unknown) => waiter.reject(thrown));
+  }
+
+  #list(
     bucketName: string,
     key: Uint8Array,
     request: WriteRequest,

@@ -106,10 +106,11 @@ export class BucketExchange implements Mechanism {
       .finally(() => this.inProgress.delete(other));
   }
 
-  /** Exchanges the table with all nodes that are up. Settles when they have responded, or after a timeout. */
-  async learnFromAll(): Promise<void> {
+  /** Exchanges the table with all nodes that are up. Returns how many of them have responded in time. */
+  async learnFromAll(): Promise<number> {
     const timeoutMs = SPREAD_TIMEOUT_MS * this.node.parameters.thresholdFactor;
-    await Promise.allSettled(this.others.map((id) => this.exchange(id, timeoutMs)));
+    const ends = await Promise.allSettled(this.others.map((id) => this.exchange(id, timeoutMs)));
+    return ends.filter(({ status }) => status === "fulfilled").length;
   }
 
   /** Exchanges the table with any one node. Rejects if none responds. */

@@ -144,6 +144,20 @@ export class BucketAdmin {
     });
   }
 
+  /** Lists the bucket as a first write would. That changes no existing one, and leaves its properties to a restore. */
+  async create(name: string): Promise<void> {
+    const { buckets } = this.node;
+    // A deletion that this node has missed would win against the entry.
+    await this.exchange.learnFromAll();
+    await this.retrying(name, async () => {
+      await buckets.fences.hold(name, async () => {
+        const listed = buckets.served(name).isListed ? buckets.entryOf(name) : undefined;
+        await this.exchange.spread([listed ?? (await buckets.set(name, "patch", {}, FIRST_STAMP))]);
+      });
+      return true;
+    });
+  }
+
   /** The automatic change of `automatic-kind.ts`. */
   async makeStrongUnlessChosen(name: string): Promise<"decided" | "occupied"> {
     const { buckets } = this.node;

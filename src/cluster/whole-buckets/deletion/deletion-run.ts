@@ -112,7 +112,7 @@ export class DeletionRun {
   /** The node was down, or has had a failure that a network partition could explain. */
   #wasAway: boolean;
   /** Settles when the bucket's properties have been fetched since the last failure. */
-  #caughtUp: Promise<void> | undefined;
+  #caughtUp: Promise<unknown> | undefined;
   #interruption: Interruption | undefined;
   #wake: (() => void) | undefined;
   #lastProblem = "";
