@@ -9,12 +9,13 @@ import { parseArgs } from "node:util";
 import { withDirectory } from "../test/harness/node-process.ts";
 import { type Call, rateOf } from "./redis/closed-loop.ts";
 import {
+  KEYS,
   KEY_COUNT,
   ONE_NODE_ROWS,
   type Row,
-  THREE_NODE_ROWS,
   fillBoard,
   setIn,
+  threeNodeRows,
 } from "./redis/rows.ts";
 import {
   type HutchNodes,
@@ -62,7 +63,8 @@ async function rateOfRow(
   { call, isWrite, beside, weight = 1 }: Row,
   seconds: number,
 ): Promise<number> {
-  const whole: Call = isWrite === true ? (count) => [...call(count), ...store.afterWrite] : call;
+  const whole: Call =
+    isWrite === true ? (count, at) => [...call(count, at), ...store.afterWrite] : call;
   const [rate] = await Promise.all([
     run(store, whole, { seconds }),
     beside && run(store, beside, { seconds }, WRITERS),
@@ -111,7 +113,8 @@ for (const count of values.nodes.split(",").map(Number))
   await withDirectory(async (directory) => {
     const own = await startHutchNodes(count, directory);
     const peer = await (count === 1 ? startKvrocks() : startValkey());
-    const rows = await compare(own, peer, count === 1 ? ONE_NODE_ROWS : THREE_NODE_ROWS);
+    const all = count === 1 ? ONE_NODE_ROWS : threeNodeRows(await own.keysByPort(KEYS));
+    const rows = await compare(own, peer, all);
     await peer.stop();
     if (count === 1 && EARLIER_TERM.includes(values.only)) rows.push(await compareTerms(own));
     await own.stop();

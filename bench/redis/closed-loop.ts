@@ -1,8 +1,8 @@
 /** Load on servers that speak RESP: each connection sends a call, and its next one when all replies have come. */
 import { Wire } from "../support/caller.ts";
 
-/** The commands of one call. `count` rises with each call of a run. */
-export type Call = (count: number) => readonly (readonly string[])[];
+/** The commands of one call. `count` rises with each call of a run, and `connection` is the index of its sender. */
+export type Call = (count: number, connection?: number) => readonly (readonly string[])[];
 
 const [ERROR, BULK, LIST] = ["-", "$", "*"].map((mark) => mark.charCodeAt(0));
 const [CR, ZERO] = [13, 48];
@@ -72,8 +72,10 @@ export async function rateOf(
 ): Promise<number> {
   const startMs = performance.now();
   let count = 0;
-  const next = (): ReturnType<Call> | undefined =>
-    count < countMax && performance.now() - startMs < 1000 * seconds ? call(count++) : undefined;
-  await Promise.all(connections.map((connection) => connection.run(next)));
+  const next = (at: number): ReturnType<Call> | undefined =>
+    count < countMax && performance.now() - startMs < 1000 * seconds
+      ? call(count++, at)
+      : undefined;
+  await Promise.all(connections.map((connection, at) => connection.run(() => next(at))));
   return (1000 * count) / (performance.now() - startMs);
 }

@@ -61,7 +61,14 @@ export const ONE_NODE_ROWS: readonly Row[] = [
   { what: "ZADD to that set", call: addScore, isWrite: true, goal: 1.2 },
 ];
 
-export const THREE_NODE_ROWS: readonly Row[] = [set, setNew, increment].map((row) => ({
-  ...row,
-  goal: 1,
-}));
+export const KEYS: readonly string[] = Array.from({ length: KEY_COUNT }, (_, at) => `key:${at}`);
+
+/** @param keysByPort for each port of the store, the keys that it leads */
+export function threeNodeRows(keysByPort: readonly (readonly string[])[]): Row[] {
+  const call: Call = (_count, connection = 0) => {
+    const keys = keysByPort[connection % keysByPort.length]!;
+    return [["SET", keys[below(keys.length)]!, VALUE]];
+  };
+  const atLeader = { what: "SET at the key's leader", call, isWrite: true };
+  return [set, setNew, increment, atLeader].map((row) => ({ ...row, goal: 1 }));
+}

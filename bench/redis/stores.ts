@@ -21,6 +21,8 @@ export interface Store {
 
 export interface HutchNodes extends Store {
   readonly urls: readonly string[];
+  /** For each port, the keys of which its node is the first replica. */
+  keysByPort(keys: readonly string[]): Promise<string[][]>;
   restart(): Promise<void>;
   /** Writes the memtables to SSTables. */
   flush(): Promise<void>;
@@ -48,9 +50,28 @@ export async function startHutchNodes(count: number, directory: string): Promise
     for (const { hostname, port } of cluster.urls.map((url) => new URL(url)))
       await flushNode({ hostname, port: Number(port) });
   };
+  const keysByPort = async (keys: readonly string[]): Promise<string[][]> => {
+    const led = ports.map((): string[] => []);
+    for (const key of keys) {
+      const ring = await fetch(`${cluster.urls[0]}/v1/cluster/ring?key=app/${key}`);
+      const { owners } = (await ring.json()) as { owners: string[] };
+      led[Number(owners[0]!.slice(1)) - 1]!.push(key); // the nodes are n1, n2 and so on
+    }
+    return led;
+  };
   const pids = (): number[] => ports.map((_, index) => cluster.node(index).child.pid);
   const stop = (): Promise<void> => cluster.stop();
-  return { name: "hutch", ports, urls: cluster.urls, afterWrite: [], pids, stop, restart, flush };
+  return {
+    name: "hutch",
+    ports,
+    urls: cluster.urls,
+    afterWrite: [],
+    pids,
+    stop,
+    keysByPort,
+    restart,
+    flush,
+  };
 }
 
 export async function startKvrocks(): Promise<Store> {

@@ -3,7 +3,7 @@ import { table } from "./reference/markdown.ts";
 
 const BLOCK = /(?<=<!-- redis -->\n)[^]*(?=<!-- \/redis -->)/;
 
-/** For each peer, the best and the worst row, and the median of the ratios of all rows. */
+/** For each peer whose heading says "beside", the best and the worst row, and the median of the ratios of all rows. */
 export function withRedisSummary(readme: string, measurements: string): string {
   const section = /^## The Redis port$[^]*?^## /m.exec(measurements)?.[0];
   if (section === undefined || !BLOCK.test(readme))
