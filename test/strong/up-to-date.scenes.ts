@@ -12,6 +12,7 @@ import { SimCluster } from "../../src/simulator/cluster.ts";
 import { damageTable, tablesOf } from "../../src/simulator/damage.ts";
 import { COLLECTING_KNOBS } from "../../src/simulator/draw-plan.ts";
 import { TrustedCopies } from "../../src/simulator/features/trusted-copies.ts";
+import { WriteBatch } from "../../src/storage/store.ts";
 import { type Scenes, scenariosOf } from "../planted/scenes.ts";
 
 const ABSENT = { "If-None-Match": "*" };
@@ -341,6 +342,35 @@ function tombstonesAreCollected(seed) {
   assert.deepEqual(scene.trusted.violations(), []);
 }
 
+/** The checker accepts an absent key after a delete that only repair has spread, and rejects a value that is lost. */
+function theCheckerKnowsCollectedKeys(seed) {
+  const scene = new Partition(seed, {
+    ...COLLECTING_KNOBS,
+    gcDelayMs: "12s",
+    repairIntervalMs: "2s",
+  });
+  const { cluster, leader } = scene;
+  const [deleted, lost] = [scene.newKey(), scene.newKey()];
+  for (const key of [deleted, lost]) scene.asksFor(leader, key);
+  const heal = cluster.cutOff([leader]);
+  assert.equal(scene.send(leader, "DELETE", deleted, { "X-Timeout": "100ms" }).status, 504);
+  cluster.world.run(200);
+  heal();
+  const isGone = (node) =>
+    scene.copiesAt(node).read(scene.placeOf(deleted, node)).stored === undefined;
+  cluster.waitFor("the collection", () => cluster.present.every(isGone), 120_000);
+  scene.asksFor(leader);
+  assert.equal(scene.asksFor(leader, deleted), 0);
+  assert.deepEqual(scene.trusted.violations(), []);
+  const { internalKey } = scene.placeOf(lost, leader);
+  cluster.world.runUntil(
+    cluster.node(leader).inside.store.apply(new WriteBatch().delete(internalKey)),
+  );
+  scene.asksFor(leader, lost);
+  const messages = scene.trusted.violations().map(({ message }) => message);
+  assert.match(messages.join(), /trusts version 0.*offers a root/);
+}
+
 function aMemberRunsThePreviousRelease(seed) {
   const ports = ({ name }) => (name === "n3" ? { parameters: { announcedVersion: 18 } } : {});
   const scene = new Partition(seed, {}, { ports });
@@ -413,6 +443,7 @@ export const UP_TO_DATE = scenariosOf([
   ["a tree is rebuilt", aTreeIsRebuilt],
   ["the replication factors differ", theReplicationFactorsDiffer],
   ["tombstones are collected", tombstonesAreCollected],
+  ["the checker tells a collected key from a lost one", theCheckerKnowsCollectedKeys],
   ["a member runs the previous release", aMemberRunsThePreviousRelease],
   ["only a promise counts", onlyAPromiseCounts],
   ["nothing is compared during a layout change", nothingIsComparedDuringALayoutChange],

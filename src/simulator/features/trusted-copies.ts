@@ -2,10 +2,11 @@
  * Checks each decision for which a leader of strong keys trusts its copy of an earlier term (`up-to-date.ts`).
  *
  * Invariants:
- * - The copy has every version that an earlier term has committed, unless that one is dead and may have been collected.
+ * - The copy has every version that an earlier term has committed, or a later one has been collected.
  * - Each replica whose root may be compared has a tree that equals its store.
  */
 import { CorruptionError, attempt } from "../../base/errors.ts";
+import { decodeRecord } from "../../causality/record.ts";
 import { deathOf } from "../../causality/retention.ts";
 import { termOf } from "../../causality/timeline.ts";
 import type { Violation } from "../../checkers/history.ts";
@@ -14,15 +15,13 @@ import type { KeyPlace } from "../../cluster/local/buckets/bucket-properties.ts"
 import type { SimCluster } from "../cluster.ts";
 import { isTreeRight, placeOf } from "../contents.ts";
 
-interface Committed {
-  readonly counter: number;
-  readonly diesAtMs: number;
-}
-
 export class TrustedCopies {
   checkedCount: number = 0;
   readonly #cluster: SimCluster;
-  readonly #committed: Map<string, Committed[]> = new Map();
+  /** Counters, by key. */
+  readonly #committed: Map<string, number[]> = new Map();
+  /** By key, the highest counter of a dead version that a replica has dropped. Repair may have spread it uncommitted. */
+  readonly #collected: Map<string, number> = new Map();
   readonly #found: { readonly atMs: number; readonly violation: Violation }[] = [];
 
   constructor(cluster: SimCluster) {
@@ -37,7 +36,13 @@ export class TrustedCopies {
   }
 
   #watch(index: number): void {
-    const { leader } = this.#cluster.clusterOf(index).clients.strong;
+    const { clients, local } = this.#cluster.clusterOf(index);
+    const { leader } = clients.strong;
+    local.data.replica.writer.observers.push({
+      changing: (_batch, _partition, _n, internalKey, before, after) => {
+        if (before !== undefined && after === undefined) this.#noteDrop(internalKey, before);
+      },
+    });
     leader.hasCommitted.on((proposal) => this.#note(proposal));
     leader.trustsCopy.on((basis) => {
       this.checkedCount++;
@@ -46,20 +51,25 @@ export class TrustedCopies {
     });
   }
 
-  #note({ key, single, record }: Proposal): void {
-    const committed = { counter: single.counter, diesAtMs: deathOf(record) };
-    this.#committed.getOrInsert(placeOf(key.place.internalKey), []).push(committed);
+  #note({ key, single }: Proposal): void {
+    this.#committed.getOrInsert(placeOf(key.place.internalKey), []).push(single.counter);
+  }
+
+  #noteDrop(internalKey: Uint8Array, record: Uint8Array): void {
+    const key = placeOf(internalKey);
+    if (!this.#committed.has(key) || deathOf(record) === Infinity) return;
+    const counters = decodeRecord(record).map(({ counterMax }) => counterMax);
+    this.#collected.set(key, Math.max(this.#collected.get(key) ?? 0, ...counters));
   }
 
   #checkCopy(index: number, { key: { place }, lead, copy }: Basis): void {
-    const earlier = (this.#committed.get(placeOf(place.internalKey)) ?? []).filter(
-      ({ counter }) => termOf(counter) < lead.term,
-    );
-    const latest = earlier.toSorted((a, b) => a.counter - b.counter).at(-1);
-    if (latest === undefined || latest.counter <= copy.counter) return;
-    const nowMs = this.#cluster.machines[index]!.clock.wallMs();
-    if (copy.single === undefined && latest.diesAtMs < nowMs) return;
-    this.#blame(index, place, `trusts version ${copy.counter}, but ${latest.counter} is committed`);
+    const key = placeOf(place.internalKey);
+    const known = copy.single?.counter ?? this.#collected.get(key) ?? 0;
+    const missed = this.#committed
+      .get(key)
+      ?.find((counter) => counter > known && termOf(counter) < lead.term);
+    if (missed !== undefined)
+      this.#blame(index, place, `trusts version ${copy.counter}, but ${missed} is committed`);
   }
 
   #checkTrees(place: KeyPlace): void {
