@@ -11,6 +11,9 @@
 import { type Platform, sleep, whenAborted } from "../client/platform/platform.ts";
 import { AFTER_STALL_MS_MAX, GRACE_MS, STALL_MS } from "./limits.ts";
 
+/** The status of a request whose caller has left before the response. */
+export const CALLER_LEFT = 499;
+
 const BEAT_MS = 50;
 /** A close lies behind its request in the socket. The runtime reports it within these waits, each with a new turn. */
 const CLOSE_WAITS_MS = [5, 5, 5, 5];

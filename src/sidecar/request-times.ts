@@ -8,6 +8,7 @@ import {
   outcomesOf,
 } from "../http/request/http-counters.ts";
 import type { Incoming } from "./incoming.ts";
+import { CALLER_LEFT } from "./leaving-callers.ts";
 import type { Nodes, NodesOptions } from "./nodes.ts";
 
 export interface TimesOptions extends Pick<NodesOptions, "platform" | "logger"> {
@@ -31,7 +32,8 @@ export class RequestTimes {
   constructor(metrics: Metrics, nodes: Nodes, { platform, logger, slowRequestMs }: TimesOptions) {
     const family = metrics.histogram(
       "hutch_sidecar_request",
-      "Time from request to the response headers, with all retries; outcome is ok, refused (4xx) or failed (5xx)",
+      "Time from request to the response headers, with all retries; outcome is ok, refused (4xx) or failed " +
+        "(5xx, or the caller has left)",
       "operation",
       "outcome",
     );
@@ -66,7 +68,9 @@ export class RequestTimes {
   #end(incoming: Incoming, response: Response): Response {
     const endMs = this.#platform.nowMs();
     const durationMs = endMs - incoming.timing.startMs;
-    this.#times[operationOf(incoming)][outcomeOf(response.status)].record(durationMs);
+    // Usually the caller has timed out.
+    const outcome = response.status === CALLER_LEFT ? "failed" : outcomeOf(response.status);
+    this.#times[operationOf(incoming)][outcome].record(durationMs);
     if (durationMs >= this.#slow.thresholdMs) this.#log(incoming, response, endMs);
     return response;
   }

@@ -22,7 +22,7 @@ import { type Effect, effectOf } from "./effects.ts";
 import { Forwarding, namedNodeOf } from "./forwarding.ts";
 import { HotKeys } from "./hot-keys.ts";
 import { Incoming } from "./incoming.ts";
-import { Stalls } from "./leaving-callers.ts";
+import { CALLER_LEFT, Stalls } from "./leaving-callers.ts";
 import { LongAnswers } from "./long-answers.ts";
 import { Nodes, type NodesOptions } from "./nodes.ts";
 import { Outage } from "./outage.ts";
@@ -201,7 +201,7 @@ export class Sidecar {
     effect: Effect,
     bytes: number,
   ): Promise<Response> {
-    let [body, outcome]: [WireRequest["body"], Outcome] = [undefined, { status: 499 }];
+    let [body, outcome]: [WireRequest["body"], Outcome] = [undefined, { status: CALLER_LEFT }];
     let written: Written | undefined;
     const dropWritten = (): void =>
       this.#hotKeys.written(() => (written ??= writtenBy(incoming, body, outcome)));
@@ -257,7 +257,7 @@ export class Sidecar {
     const { platform, logger } = this.#options;
     // Nobody reads it.
     if (incoming.signal.aborted || thrown instanceof ClientAborted)
-      return new Response(null, { status: 499 });
+      return new Response(null, { status: CALLER_LEFT });
     const [id, code] = [platform.newIdempotencyKey(), restCodeOf(thrown)];
     if (code === "internal")
       logger.error("request_failed", { requestId: id, ...causeFields(thrown) });

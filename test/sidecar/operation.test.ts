@@ -13,6 +13,7 @@ import { STALL_MS } from "../../src/sidecar/limits.ts";
 import { freePort } from "../harness/free-port.ts";
 import { pageText } from "../harness/pages.ts";
 import { hutchProgram } from "../harness/program.ts";
+import { until } from "../harness/until.ts";
 import {
   MockCluster,
   MockNode,
@@ -156,6 +157,18 @@ test("a slow request is logged with the node that it waited for, and is in the m
   expect(await times("sum", "write")).toBeGreaterThanOrEqual(3);
   expect(await side.metric("slow_requests_total")).toBe(1);
   expect(await Promise.all(cluster.nodes.map(upOf))).toEqual([0, 1]);
+});
+
+test("a call that its caller gives up counts as failed", async () => {
+  const cluster = new MockCluster(1);
+  const side = await startRouting(cluster);
+  const caller = new AbortController();
+  cluster.handler = () => (caller.abort(), NEVER);
+  await expect(side.call("/v1/kv/b/k", { signal: caller.signal })).rejects.toThrow();
+  const countOf = (outcome: string) =>
+    side.metric(`request_seconds_count{operation="read",outcome="${outcome}"}`);
+  const counts = () => Promise.all(["failed", "refused"].map(countOf));
+  expect(await until("it is counted", counts, (both) => both.includes(1))).toEqual([1, 0]);
 });
 
 function sharing(url: string, port: number): string[] {
