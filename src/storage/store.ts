@@ -526,12 +526,15 @@ export class Store {
       const { dataBytes, putCount } = sumsOf(level);
       return { tables: level.length, bytes: dataBytes, entries: putCount };
     });
+    const tableBytes = levels.reduce((sum, level) => sum + level.bytes, 0);
     const memtables = [current.active, ...current.frozen];
     const memtableEntries = memtables.reduce((sum, table) => sum + table.keyCount, 0);
     return {
       /** Entries in tables and memtables: an upper bound of the number of keys. */
       entryCount: memtableEntries + levels.reduce((sum, level) => sum + level.entries, 0),
-      tableBytes: levels.reduce((sum, level) => sum + level.bytes, 0),
+      tableBytes,
+      /** The tables with their blobs, and the writes that are not flushed yet. */
+      usedBytes: tableBytes + this.ranges.unflushedBytes,
       /** The disk space that a flush and a full compaction would free: an estimate, some seconds old. */
       deadBytes: sumOfDead(this.dead.estimate),
       levels,

@@ -249,6 +249,7 @@ describe("cluster and administration", () => {
     expect(await jsonOf(await send("GET /v1/admin/storage"))).toEqual({
       tableBytes: 2,
       walBytes: 1,
+      usedBytes: 3,
       freeBytes: 5,
     });
   });

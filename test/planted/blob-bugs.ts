@@ -1,5 +1,6 @@
 /** Mistakes with the blobs of ordinary buckets. */
 import type { Edit, PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 function bug(name: string, what: string, scenario: string, edit: Edit): PlantedBug {
   return { name, what, foundBy: "blobs", scenario, edits: [edit] };
@@ -102,5 +103,14 @@ export const BLOB_BUGS: readonly PlantedBug[] = [
       find: "draw(dataBytesOf(metadata) - fileBytes)",
       replace: "[]",
     },
+  ),
+  bugOfTest(
+    "size-omits-unflushed-blob",
+    "The size of a store leaves out the values in the blob of its log.",
+    [
+      "storage/blobs/log-blob.test.ts",
+      "the used bytes include the values that are not flushed yet",
+    ],
+    ["storage/store", "this.ranges.unflushedBytes", "writePath.log.currentBytes"],
   ),
 ];

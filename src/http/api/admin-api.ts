@@ -58,7 +58,7 @@ export interface AdminApi {
   /** Collects the load of all nodes, and returns the recommended node count. */
   readonly scale: { summary(question: ScaleQuestion): Promise<ScaleSummary> };
   /** The storage engine's counters, which always include these. */
-  storage(): Readonly<Record<"tableBytes" | "walBytes" | "freeBytes", number>>;
+  storage(): Readonly<Record<"tableBytes" | "walBytes" | "usedBytes" | "freeBytes", number>>;
   /** The state and progress of this node's anti-entropy. */
   repair(): Omit<RepairSummary, "jobs">;
   /** The progress and the findings of the scrub. */

@@ -62,7 +62,12 @@ export const ADMIN_SCHEMAS = {
       z.object({ id: TEXT, bucket: TEXT, sinceMs: NUMBER, broughtBy: TEXT, values: INTEGER }),
     ),
   }),
-  Storage: z.looseObject({ tableBytes: INTEGER, walBytes: INTEGER, freeBytes: NUMBER }),
+  Storage: z.looseObject({
+    tableBytes: INTEGER,
+    walBytes: INTEGER,
+    usedBytes: INTEGER,
+    freeBytes: NUMBER,
+  }),
   SnapshotList: z.object({ snapshots: z.array(reports.KEPT_SNAPSHOT) }),
   SnapshotFileList: z.object({ files: z.array(reports.SNAPSHOT_FILE) }),
   FileDigest: z.object({ digest: TEXT }),

@@ -152,7 +152,7 @@ export class LiveFeed {
     if (this.#count % every === 0) await this.#lookAtPartitions(cluster.layoutVersion);
     this.#count++;
     const measured = this.#rates.measure(this.#clock.monoMs());
-    const { tableBytes, walBytes, freeBytes } = admin.storage();
+    const { usedBytes, freeBytes } = admin.storage();
     return {
       node: this.#kv.nodeId,
       atMs: this.#clock.wallMs(),
@@ -160,7 +160,7 @@ export class LiveFeed {
       nodes,
       ...measured,
       hints,
-      disk: { usedBytes: tableBytes + walBytes, freeBytes },
+      disk: { usedBytes, freeBytes },
       repair: this.#repair,
       change: this.#change,
       hotKeys: this.#hotKeys.report(),

@@ -28,6 +28,14 @@ function expectValues(store: Store, from: number, to: number): void {
     expect(store.get(keyOf(index))?.value).toEqual(valueOf(index));
 }
 
+test("the used bytes include the values that are not flushed yet", async () => {
+  const { store } = await streamingStore(new SimDisk(), 10);
+  const usedValues = (): number => Math.round(store.stats().usedBytes / VALUE_BYTES);
+  expect(usedValues()).toBe(10);
+  await store.flush();
+  expect(usedValues()).toBe(10);
+});
+
 test("log and memtable hold references, and a flush writes no value again", async () => {
   const disk = new SimDisk();
   const { store, put } = await streamingStore(disk, 10);

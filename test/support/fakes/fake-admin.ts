@@ -128,7 +128,7 @@ export class FakeAdmin implements AdminApi {
   }
 
   storage(): ReturnType<AdminApi["storage"]> {
-    return { tableBytes: 2, walBytes: 1, freeBytes: 5 };
+    return { tableBytes: 2, walBytes: 1, usedBytes: 3, freeBytes: 5 };
   }
 
   repair(): Readonly<Record<string, unknown>> {

@@ -13,6 +13,7 @@ const GAUGES: readonly Fact[] = [
     "entryCount",
   ],
   ["table_bytes", "Bytes of all tables", "tableBytes"],
+  ["used_bytes", "Bytes of tables and of the writes that are not flushed yet", "usedBytes"],
   [
     "dead_bytes",
     "Estimated bytes of tables, blobs and the log that compaction can free",
@@ -74,10 +75,6 @@ export function defineStoreMetrics(metrics: Metrics, store: Store): void {
     metrics.gauge(`hutch_store_${name}`, help, () => store.stats()[field]);
   for (const [name, help, field] of COUNTS)
     metrics.count(`hutch_store_${name}`, help, () => store.stats()[field]);
-  metrics.gauge("hutch_store_used_bytes", "Bytes of tables and of the current log segment", () => {
-    const { tableBytes, walBytes } = store.stats();
-    return tableBytes + walBytes;
-  });
   metrics.gauge(
     "hutch_store_snapshot_bytes",
     "Bytes that only node snapshots keep",

@@ -143,11 +143,10 @@ export class LocalData {
       partitionsOwned(this.#views.view),
       this.#buckets.mayHaveGroups,
     );
-    const { tableBytes, walBytes } = this.#store.stats();
     return {
       kind: "status",
       keys,
-      bytes: tableBytes + walBytes,
+      bytes: this.#store.stats().usedBytes,
       dataIncarnation: this.#directory.identity.incarnation,
       hints: hints.targets().map((target) => ({ target, ...hints.heldFor(target) })),
     };

@@ -167,7 +167,7 @@ export type DiskUse = Pick<OutageReport, "storedBytes" | "spareBytes">;
 
 export function diskUseOf(store: NodeWith<"store">["store"]): DiskUse {
   return {
-    storedBytes: store.stats().tableBytes + store.ranges.unflushedBytes,
+    storedBytes: store.stats().usedBytes,
     spareBytes: Math.min(store.spareBytes, Number.MAX_SAFE_INTEGER),
   };
 }

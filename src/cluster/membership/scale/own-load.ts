@@ -81,8 +81,7 @@ export class OwnLoad implements Mechanism {
     // A history with gaps must not scale the cluster.
     if (load === undefined || store.readingJobs.failed.includes("load")) return undefined;
     const { hints } = this.node.data;
-    const { tableBytes, walBytes } = store.stats();
-    const bytes = tableBytes + walBytes;
+    const bytes = store.stats().usedBytes;
     return {
       spans: this.history.spans(spanSeconds * SLOT_MS, spanCount),
       bytes,

@@ -17,7 +17,7 @@ const QUESTION = LOAD_QUESTION.encode({ spanSeconds: 2, spanCount: 3 });
 function ownLoad(load?: LoadMeter) {
   const clock = new ManualClock();
   const node = makeLocalNode({ clock });
-  Object.assign(node.store, { stats: () => ({ tableBytes: 9 * MIB, walBytes: MIB }) });
+  Object.assign(node.store, { stats: () => ({ usedBytes: 10 * MIB }) });
   const metrics = new Metrics();
   const own = new OwnLoad(node, { disk, memory, ...(load && { load }) }, metrics);
   const ask = async () => LOAD_ANSWER.decode(await own.topics.load!(QUESTION, "", 1000));
