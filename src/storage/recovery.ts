@@ -38,6 +38,7 @@ import {
 } from "./file-names.ts";
 import { type LoadedManifest, loadManifest, Manifest } from "./levels/manifest.ts";
 import { EMPTY_STATE, dataFilesOf, type ManifestState } from "./levels/manifest-edit.ts";
+import { RepairableError } from "./repairable.ts";
 import { everyKey } from "./levels/lost-ranges.ts";
 import {
   decodeLogHeader,
@@ -87,12 +88,7 @@ interface LogDamage {
 }
 
 function refused(file: string, reason: string): HutchError {
-  return new HutchError(
-    "data-refused",
-    `Cannot open the store: "${file}": ${reason}; nothing was changed; "hutch repair ` +
-      `--accept-loss" keeps what can be read`,
-    { data: { file } },
-  );
+  return new RepairableError(file, `"${file}": ${reason}; nothing was changed`, true);
 }
 
 /** Steps 1 to 3. Throws `data-refused` with nothing changed. */
@@ -184,11 +180,10 @@ function removeUnlisted(disk: Disk, state: ManifestState, kinds: readonly Number
 function refuseDataWithoutManifest(disk: Disk): void {
   const [found] = [...filesOf(disk, "table"), ...filesOf(disk, "wal")];
   if (found !== undefined)
-    throw new HutchError(
-      "data-refused",
-      `Cannot open the store: "${CURRENT_FILE}" is missing beside "${found.name}"; "hutch repair" ` +
-        "rebuilds the manifest from the tables",
-      { data: { file: CURRENT_FILE } },
+    throw new RepairableError(
+      CURRENT_FILE,
+      `"${CURRENT_FILE}" is missing beside "${found.name}"`,
+      false,
     );
 }
 

@@ -180,12 +180,25 @@ async function clientBeside(name: string, options: Options): Promise<Client> {
 
 /** Previews the data movement, rejects a change that the node would reject, and asks for confirmation. */
 async function isAgreed(layout: LayoutSummary, question: string, options: Options) {
-  if (options["json"] !== true) printAnswer(layout, options, layoutLines);
+  const isForced = options["force"] === true;
+  if (options["json"] !== true)
+    printAnswer(isForced ? asForced(layout) : layout, options, layoutLines);
   const [objection] = layout.preview?.objections ?? [];
-  if (objection !== undefined && options["force"] !== true)
+  if (objection !== undefined && !isForced)
     // The codes are those of the server.
     throw new HutchError(objection.code as HutchError["code"], objection.detail);
   return confirm(question, options);
+}
+
+/** Rewords each "Cannot ACTION: REASON; ADVICE", because the change goes ahead. */
+function asForced(layout: LayoutSummary): LayoutSummary {
+  const { preview } = layout;
+  if (preview === undefined) return layout;
+  const objections = preview.objections.map(({ code, detail }) => ({
+    code,
+    detail: detail.replace(/^Cannot (.+?): ([^;]+).*/, "forced to $1, although $2"),
+  }));
+  return { ...layout, preview: { ...preview, objections } };
 }
 
 async function follow(client: Client, started: unknown, options: Options): Promise<void> {

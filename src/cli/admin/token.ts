@@ -19,6 +19,7 @@ import {
 } from "../../http/tokens/token-file.ts";
 import { readTokenEntries } from "../console/client-security.ts";
 import { checkBucket } from "../console/connect.ts";
+import { ownerToKeep } from "../console/file-owner.ts";
 import { writeSecretFile } from "../console/key-file.ts";
 import { configFrom } from "../console/setting-options.ts";
 import { printAnswer } from "../console/screen.ts";
@@ -49,7 +50,7 @@ export function createToken(options: Options): void {
   const text = showTokenFile([...entries, entry]);
   // Validates the file as a node would, before anything is written.
   parseTokenFile(text);
-  writeSecretFile(path, text);
+  writeSecretFile(path, text, ownerToKeep(path));
   hand(options, entry.id, token);
   note(
     `hutch: ${path} has the digest of token "${entry.id}"; the token itself is kept nowhere else`,
@@ -109,7 +110,7 @@ export function revokeToken(id: string, options: Options): void {
   const left = entries.filter((entry) => entry.id !== id);
   if (left.length === entries.length)
     throw new HutchError("key-not-found", `Cannot revoke "${id}": ${path} has no such token`);
-  writeSecretFile(path, showTokenFile(left));
+  writeSecretFile(path, showTokenFile(left), ownerToKeep(path));
   note(`hutch: token "${id}" is withdrawn; a running node reads the file again on SIGHUP`);
 }
 

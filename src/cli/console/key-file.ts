@@ -2,12 +2,13 @@
  * The file with the cluster's keys: it is read only if it is private to its owner, and replaced
  * atomically, so that a node that reads it sees the old or the new keys and never half of them.
  */
-import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { lchownSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { textByMark } from "../../base/encoding/byte-order-mark.ts";
 import { HutchError } from "../../base/errors.ts";
 import { systemReason } from "../../base/machine/system-reason.ts";
 import { withoutSecrets } from "../../base/text/secrets.ts";
 import { formatKeyFile, parseKeyFile } from "../../cluster/peers/sealed/key-ring.ts";
+import { type Owner, ownerToKeep } from "./file-owner.ts";
 import { withReason } from "./with-reason.ts";
 
 const PRIVATE_MODE = 0o600;
@@ -71,19 +72,22 @@ export function readKeyFile(path: string): Uint8Array[] {
 }
 
 export function writeKeyFile(path: string, secrets: readonly Uint8Array[]): void {
-  writeSecretFile(path, formatKeyFile(secrets));
+  writeSecretFile(path, formatKeyFile(secrets), ownerToKeep(path));
 }
 
 /**
  * Writes a file that is private from its creation. The file is new, so no other process can have
  * opened or linked it.
+ *
+ * @param owner of a file that a node reads, and that the command has edited
  */
-export function writeSecretFile(path: string, text: string): void {
+export function writeSecretFile(path: string, text: string, owner?: Owner): void {
   const beside = `${path}.new`;
   withReason("bad-config", `Cannot write "${path}"`, () => {
     // Removes a file that an interrupted start has left, or that another process has put there.
     rmSync(beside, { force: true });
     writeFileSync(beside, text, { mode: PRIVATE_MODE, flag: "wx" });
+    if (owner !== undefined) lchownSync(beside, owner.uid, owner.gid);
     renameSync(beside, path);
   });
 }

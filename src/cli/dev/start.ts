@@ -14,6 +14,7 @@ import { harmless } from "../console/terminal.ts";
 import { createBunPorts } from "../serve/bun-ports.ts";
 import { withDevelopmentReserve } from "../serve/development-reserve.ts";
 import { Door } from "../serve/door.ts";
+import { withRepairAdvice } from "../serve/repair-advice.ts";
 import { redisClientOf } from "../serve/redis-port.ts";
 import { type DevNode, type DevOptions, runningOr, type Started } from "./dev-node.ts";
 
@@ -73,7 +74,7 @@ async function startIn(dataDir: string, { port = 0, redisPort }: DevOptions): Pr
   } catch (error) {
     await redis?.stop();
     await server.stop(0);
-    throw error;
+    throw withRepairAdvice(error, dataDir);
   }
   door.open(node);
   return {

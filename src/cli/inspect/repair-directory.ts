@@ -7,12 +7,15 @@
  */
 
 import { statSync } from "node:fs";
+import { join } from "node:path";
 import { HutchError } from "../../base/errors.ts";
 import { createBunLogger } from "../../bun/logger/logger.ts";
 import { loadConfig } from "../../config/load-config.ts";
 import { DataDirectory, readIdentity } from "../../storage/data-directory.ts";
+import { LOCK_FILE } from "../../storage/file-names.ts";
 import { repairStore } from "../../storage/repair.ts";
 import { createBunPorts } from "../serve/bun-ports.ts";
+import { handOver, ownerToKeep } from "../console/file-owner.ts";
 import { printAnswer } from "../console/screen.ts";
 import { withReason } from "../console/with-reason.ts";
 import type { Options } from "../console/option-values.ts";
@@ -26,6 +29,7 @@ export async function repairDirectory(options: Options): Promise<void> {
   const before = readIdentity(disk);
   if (before === undefined)
     throw new HutchError("data-refused", `Cannot repair "${dataDir}": no node's data are there`);
+  const owner = ownerToKeep(join(dataDir, LOCK_FILE), dataDir);
   const directory = DataDirectory.open(disk, clock, random, "hutch repair", before.q);
   try {
     const acceptLoss = options["acceptLoss"] === true;
@@ -37,6 +41,7 @@ export async function repairDirectory(options: Options): Promise<void> {
   } finally {
     await workers.close();
     directory.release();
+    if (owner !== undefined) handOver(dataDir, owner);
   }
 }
 

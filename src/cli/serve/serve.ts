@@ -23,6 +23,7 @@ import { configFrom } from "../console/setting-options.ts";
 import { announceOnceReady } from "./announcement.ts";
 import { ClientPort } from "./client-port.ts";
 import { dataDirOf, dataDirWarnings, loneFolder, makeParent } from "./core-folders.ts";
+import { withRepairAdvice } from "./repair-advice.ts";
 import { withDevelopmentReserve } from "./development-reserve.ts";
 import { Door } from "./door.ts";
 import { Ending } from "./ending.ts";
@@ -140,7 +141,7 @@ async function openNode(
   } catch (error) {
     peers.datagrams.close();
     await peers.transport.close();
-    throw error;
+    throw withRepairAdvice(error, world.dataDir);
   }
 }
 

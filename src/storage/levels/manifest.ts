@@ -15,6 +15,7 @@ import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { checkedLine, lineIn } from "../checked-line.ts";
 import { isPassing } from "../failure.ts";
 import { CURRENT_FILE, fileName, filesOf, parseFileName } from "../file-names.ts";
+import { RepairableError } from "../repairable.ts";
 import { replaceFile } from "../file-writer.ts";
 import { removeUnused } from "../remove-unused.ts";
 import {
@@ -52,11 +53,7 @@ export interface LoadedManifest {
 }
 
 function refused(file: string, reason: string): HutchError {
-  return new HutchError(
-    "data-refused",
-    `Cannot open the store: "${file}": ${reason}; "hutch repair" rebuilds the manifest from the tables`,
-    { data: { file } },
-  );
+  return new RepairableError(file, `"${file}": ${reason}`, false);
 }
 
 /** The state that CURRENT leads to; `undefined` in a directory that has no CURRENT. Changes nothing. */

@@ -81,7 +81,9 @@ describe("changes of the ring from the shell", () => {
       expect(stderr).toContain("hutch leave");
       expect(admin.layout.asked).toHaveLength(1);
       admin.outcome = { state: "done" };
-      expect((await run("remove", "n3", "--yes", "--force")).exitCode).toBe(0);
+      const forced = await run("remove", "n3", "--yes", "--force");
+      expect(forced.exitCode).toBe(0);
+      expect(forced.stdout).toEndWith("\nforced to declare node n3 lost, although it is up\n");
       expect(admin.layout.asked.at(-1)).toBe("remove n3 forced");
     });
   });
