@@ -41,7 +41,10 @@ export interface Answers {
   readonly "/v1/admin/repair": RepairSummary;
   readonly "/v1/admin/snapshots": { readonly snapshots: readonly KeptSnapshot[] };
   readonly "/v1/buckets": { readonly buckets: readonly ListedBucket[] };
-  readonly "/v1/buckets?complete=true": Answers["/v1/buckets"] & { readonly complete: boolean };
+  readonly "/v1/buckets?complete=true": Answers["/v1/buckets"] & {
+    readonly complete: boolean;
+    readonly redisDatabases?: readonly string[];
+  };
   readonly "/v1/caches": CacheReport;
   readonly "/v1/links": { readonly links: readonly LinkSummary[] };
 }

@@ -217,6 +217,8 @@ test("a restore refuses beside a deletion on another node, and read-only ends th
   );
   expect(stderr).toContain(`hutch delete doomed --cancel ${id}`);
   expect(stderr).toContain("on n3 would go unnoticed");
+  const dry = expectExit(await store.run("snapshot", "restore", saved, "--exact", "--dry-run"), 78);
+  expect(dry.stderr).toBe(stderr);
   await store.setBucket("doomed", { readOnly: true });
   const job = await until(
     "the job has ended",

@@ -91,7 +91,7 @@ const REQUESTS = {
     `from=${Date.now()}&until=${Date.now()}`,
     (await (await read(`/v1/export/${b}`)).text()).replace('"k1"', '"k2"'),
   ],
-  "PATCH /v1/restore/{bucket}": () => ["until=2", "{}"],
+  "PATCH /v1/restore/{bucket}": () => ["until=2", '{"strict":true}'],
   "POST /redis/{bucket}": () => ["", '["SET","k1","22"]'],
   "POST /redis/{bucket}/{key}": () => ["", PIPELINE],
 };

@@ -37,14 +37,8 @@ export async function restoreProperties(
 ): Promise<BucketProperties> {
   const { links = [] } = bucket;
   const properties = restorableOf(bucket);
-  const path = `/v1/restore/${target}?until=${savedMs}`;
-  const patch = (): Promise<unknown> => client.ask("PATCH", path, properties);
   const saved = { ...DEFAULT_BUCKET_PROPERTIES, ...properties };
-  const here = (await withRetries(patch, "trying again").catch(async (error: unknown) => {
-    if (!(error instanceof HutchError) || error.code !== "bucket-not-empty") throw error;
-    const kept = await propertiesOf(client, target);
-    throw kindOf(kept) === kindOf(saved) ? error : new OtherKindError(target, kept, saved);
-  })) as BucketProperties; // by the node's contract
+  const here = await patchProperties(client, target, properties, `until=${savedMs}`);
   if (kindOf(here) !== kindOf(saved)) throw new OtherKindError(target, here, saved);
   if (links.length > 0 && here.links.length === 0)
     observer.note(
@@ -64,6 +58,38 @@ export async function restoreProperties(
   return here;
 }
 
+async function patchProperties(
+  client: Client,
+  target: string,
+  properties: Partial<BucketProperties>,
+  query: string,
+): Promise<BucketProperties> {
+  const patch = (): Promise<unknown> =>
+    client.ask("PATCH", `/v1/restore/${target}?${query}`, properties);
+  const saved = { ...DEFAULT_BUCKET_PROPERTIES, ...properties };
+  return (await withRetries(patch, "trying again").catch(async (error: unknown) => {
+    if (!(error instanceof HutchError) || error.code !== "bucket-not-empty") throw error;
+    const kept = await propertiesOf(client, target);
+    throw kindOf(kept) === kindOf(saved) ? error : new OtherKindError(target, kept, saved);
+  })) as BucketProperties; // by the node's contract
+}
+
+/** Rejects as the restore of the properties would. Returns false for a node of 0.14.0, which refuses the dry run. */
+async function checkAtNode(
+  client: Client,
+  target: string,
+  properties: Partial<BucketProperties>,
+  savedMs: number,
+): Promise<boolean> {
+  try {
+    await patchProperties(client, target, properties, `until=${savedMs}&dry-run=1`);
+    return true;
+  } catch (error) {
+    if (error instanceof HutchError && error.code === "bad-request") return false;
+    throw error;
+  }
+}
+
 /** Shows what `restoreProperties` would change, and returns or rejects as it would. */
 export async function previewProperties(
   client: Client,
@@ -76,7 +102,8 @@ export async function previewProperties(
   const differences = differencesOf(here, properties);
   const isTaking =
     differences.length === 0 ? undefined : await takesProperties(client, target, savedMs);
-  if (kindOf(here) !== kindOf(bucket)) {
+  const isChecked = isTaking === true && (await checkAtNode(client, target, properties, savedMs));
+  if (!isChecked && kindOf(here) !== kindOf(bucket)) {
     // A bucket has another kind than the ordinary one only where it was set so, or by a Redis write.
     const isSet =
       Boolean(here.cache) || (here.strong && here.kindChosen !== false) || isTaking === false;

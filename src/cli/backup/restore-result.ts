@@ -21,13 +21,13 @@ export function changedCount(counts: RestoreCounts): number {
 }
 
 /** A key that the cluster has replaced or deleted was left on purpose. Every other one that is missing is a failure. */
-export function expectWhole(result: Result, mode: RestoreMode): void {
+export function expectWhole(result: Result, mode: RestoreMode, isDryRun: boolean): void {
   const { buckets, counts, refused } = result;
   if (refused.length > 0)
     throw new HutchError(
       "data-refused",
       `Cannot restore ${listed(refused)}: the reasons are above; all other buckets ` +
-        `are restored, and --bucket ${refused[0]} --as NAME restores into a new bucket`,
+        `${isDryRun ? "would be" : "are"} restored, and --bucket ${refused[0]} --as NAME restores into a new bucket`,
     );
   const failed = buckets.reduce((sum, bucket) => sum + bucket.failed, 0);
   if (failed > 0)

@@ -45,7 +45,7 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   const question = origin + restoreQuestion({ ...backup.manifest, buckets }, selection);
   if (mode === "merge" && !isDryRun && !(await confirm(question, options))) return;
   await verifyBuckets(backup, plan.keys);
-  await checkDeletions(plan, options, isDryRun);
+  await expectNoDeletion(plan, options);
   if (mode === "exact" && selection.buckets.length === 0) await noteUnsavedBuckets(backup, options);
   if (mode !== "merge" && chosen.isNewestPoint)
     note(
@@ -75,14 +75,12 @@ export async function restoreSnapshot(source: string, options: Options): Promise
     const mayLackKeys = mode !== "merge" || result.counts.expired > 0 || missing.length > 0;
     if (search !== undefined && mayLackKeys) note(search);
   }
-  if (!isDryRun) expectWhole(result, mode);
+  expectWhole(result, mode, isDryRun);
 }
 
-async function checkDeletions(plan: Plan, options: Options, isDryRun: boolean): Promise<void> {
+async function expectNoDeletion(plan: Plan, options: Options): Promise<void> {
   const obstacle = await runningDeletion(connect(options, DELETIONS_TIMEOUT_MS), plan.buckets);
-  if (obstacle === undefined) return;
-  if (!isDryRun) throw new HutchError("data-refused", `Cannot restore: ${obstacle}`);
-  note(`hutch: warning: ${obstacle}`);
+  if (obstacle !== undefined) throw new HutchError("data-refused", `Cannot restore: ${obstacle}`);
 }
 
 /** The cluster's other buckets stay, so it does not become equal to the backup. */

@@ -177,7 +177,10 @@ export const bucketRoutes: readonly Route[] = [
     ...SET,
     path: `${RESTORE_PREFIX}{bucket}`,
     summary: "Restore saved properties, unless an operator or a later backup has set some",
-    query: z.object({ until: SAVED_TIME.describe("the end of the backup, in Unix milliseconds") }),
+    query: z.object({
+      until: SAVED_TIME.describe("the end of the backup, in Unix milliseconds"),
+      "dry-run": spelledSwitch().optional().describe("only refuse what a restore would refuse"),
+    }),
     handle: restoreBucket,
   },
   {
@@ -208,8 +211,10 @@ function listBuckets(exchange: Exchange): Promise<object> {
 /** The list is not complete for a token whose scopes hide a bucket. */
 async function listAllBuckets({ grant, services: { kv } }: Exchange): Promise<object> {
   const all = await kv.buckets.all();
-  const buckets = all.filter(({ name }) => grant?.allowsBucket(name) !== false);
-  return { buckets, complete: buckets.length === all.length };
+  const isAllowed = (name: string): boolean => grant?.allowsBucket(name) !== false;
+  const buckets = all.filter(({ name }) => isAllowed(name));
+  const redisDatabases = kv.buckets.redisDatabases().filter(isAllowed);
+  return { buckets, complete: buckets.length === all.length, redisDatabases };
 }
 
 async function listOwnBuckets({ grant, services: { kv } }: Exchange): Promise<object> {
@@ -282,7 +287,8 @@ async function restoreBucket(exchange: Exchange): Promise<Response> {
   );
   checkRelations(before, properties, "patch");
   const savedMs = Number(exchange.query.text("until"));
-  await exchange.services.kv.backups.restoreProperties(bucket, properties, savedMs);
+  if (exchange.query.flag("dry-run")) await kv.backups.checkProperties(bucket, properties, savedMs);
+  else await kv.backups.restoreProperties(bucket, properties, savedMs);
   exchange.services.audit.noteChanges(exchange, before, kv.buckets.properties(bucket));
   return jsonAnswer(exchange, kv.buckets.properties(bucket));
 }

@@ -20,6 +20,8 @@ export interface BackupApi {
   takesPages(bucket: string): boolean;
   /** Whether `restoreProperties` would set them now. */
   takesProperties(bucket: string, savedMs: number): boolean;
+  /** Rejects as `restoreProperties` would now, and changes nothing. */
+  checkProperties(bucket: string, saved: Partial<BucketProperties>, savedMs: number): Promise<void>;
   /** Sets saved properties, unless an operator or a later backup has set some; returns whether it did. */
   restoreProperties(
     bucket: string,

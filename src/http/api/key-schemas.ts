@@ -183,6 +183,10 @@ export const KEY_SCHEMAS = {
   BucketList: z.object({
     buckets: z.array(z.union([BUCKET, z.object({ name: TEXT, problem: TEXT, size: SIZE })])),
     complete: BOOLEAN.optional().describe("With `complete=1`: the token's scopes hide no bucket."),
+    redisDatabases: z
+      .array(TEXT)
+      .optional()
+      .describe("With `complete=1`: the databases of the Redis port."),
   }),
   Cache: reports.CACHE,
   CacheList: reports.CACHE_LIST,

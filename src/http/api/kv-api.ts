@@ -163,6 +163,8 @@ interface BucketApi {
   nearlyFullCollections(): NearlyFullCollection[];
 
   names(): readonly string[];
+  /** The buckets of this node's Redis port, which exist even if they are not listed. */
+  redisDatabases(): readonly string[];
   /** Every bucket of the cluster that holds a key or has properties; throws if the list may be incomplete. */
   all(): Promise<readonly InventoryBucket[]>;
   /** Replaces (`put`) or changes (`patch`) the explicitly set properties, durably. An empty patch only creates. */

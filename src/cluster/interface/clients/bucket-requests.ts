@@ -10,7 +10,7 @@ import type { RequestGate } from "../../keys/request/request-gate.ts";
 import type { BucketSizes } from "../../whole-buckets/sizes/bucket-sizes.ts";
 import type { BoundedReads } from "./bounded-reads.ts";
 
-type NodeParts = NodeWith<"buckets" | "data" | "nowMs">;
+type NodeParts = NodeWith<"buckets" | "config" | "data" | "nowMs">;
 
 interface Parts {
   readonly bucketAdmin: BucketAdmin;
@@ -37,6 +37,10 @@ export class BucketRequests {
 
   names(): readonly string[] {
     return this.#node.buckets.names();
+  }
+
+  redisDatabases(): readonly string[] {
+    return this.#node.config.redisDatabases;
   }
 
   all(): Promise<readonly InventoryBucket[]> {

@@ -34,7 +34,7 @@ import {
 import { badProperty, checkProperties } from "../../local/buckets/property-rules.ts";
 import { kindIsChanging } from "../../local/buckets/bucket-fences.ts";
 import { kindOf } from "../../../quorum/bucket-kind.ts";
-import { changeKind } from "./kind-change.ts";
+import { changeKind, expectAllUp } from "./kind-change.ts";
 import type { KindVoter } from "./kind-voter.ts";
 import { RefusedKinds } from "./refused-kinds.ts";
 import type { CacheReports } from "../../keys/cache/cache-reports.ts";
@@ -131,6 +131,27 @@ export class BucketAdmin {
     return true;
   }
 
+  /** Throws what `restore` would throw now, and changes nothing. */
+  async checkRestore(
+    name: string,
+    saved: Partial<BucketProperties>,
+    savedHlc: number,
+  ): Promise<void> {
+    const { buckets } = this.node;
+    if (!buckets.takesSaved(name, savedHlc) || !buckets.hasRoomFor(name, saved)) return;
+    const setting = { name, mode: "patch", properties: saved } as const;
+    const before = this.propertiesOf(name);
+    const wanted = wantedBy(setting, before);
+    if (needsVote(before, wanted)) {
+      await this.expectKindPossible(setting, before, wanted);
+      return expectAllUp(this.node, name);
+    }
+    await this.expectPossible(setting, before, wanted);
+    const movesCopies =
+      wanted.n !== before.n && this.layouts !== undefined && buckets.isKnown(name);
+    if (movesCopies) await this.expectFit(name, wanted.n);
+  }
+
   async set(
     name: string,
     mode: "put" | "patch",
@@ -224,11 +245,8 @@ export class BucketAdmin {
   private async trySet(setting: Setting): Promise<boolean> {
     const { name, mode, properties } = setting;
     const before = this.propertiesOf(name);
-    const wanted = { ...(mode === "put" ? DEFAULT_BUCKET_PROPERTIES : before), ...properties };
-    checkProperties(wanted);
-    if (wanted.cache !== null && (properties.n ?? 1) !== 1)
-      throw badProperty("n", "1, as a cache has one replica of each key");
-    if (kindOf(wanted) !== kindOf(before) || (wanted.strong && wanted.n !== before.n))
+    const wanted = wantedBy(setting, before);
+    if (needsVote(before, wanted))
       return this.#inTurn(
         name,
         async () =>
@@ -337,10 +355,8 @@ export class BucketAdmin {
     // entries must not be evicted, so the wait comes before the change.
     if (wanted.cache !== null) await this.caches.line.settled();
     try {
-      await this.expectPossible(setting, before, wanted);
-      if (isStrong) await this.expectStrong(setting, before, wanted);
-      if (wanted.cache !== null) await this.expectCacheable(name);
-      if (before.cache !== null) await this.expectNothingCached(name);
+      await this.expectKindPossible(setting, before, wanted);
+      if (wanted.strong) this.expectFixedN(name, before, wanted);
     } catch (thrown) {
       // The keys may already be of the requested kind, if a concurrent request has made the change.
       if (this.node.buckets.fences.has(name) || buckets.entryOf(name) !== base) return false;
@@ -354,6 +370,17 @@ export class BucketAdmin {
     if (wanted.cache === null && !setsN && !wanted.strong)
       await this.changeNAfterKind(name, wanted.n);
     return true;
+  }
+
+  private async expectKindPossible(
+    setting: Setting,
+    before: BucketProperties,
+    wanted: BucketProperties,
+  ): Promise<void> {
+    await this.expectPossible(setting, before, wanted);
+    if (wanted.strong || before.strong) await this.expectStrong(setting, wanted);
+    if (wanted.cache !== null) await this.expectCacheable(setting.name);
+    if (before.cache !== null) await this.expectNothingCached(setting.name);
   }
 
   /** Whether a layout version has set the bucket's n. Only another one can change it then. */
@@ -449,7 +476,6 @@ export class BucketAdmin {
    */
   private async expectStrong(
     { name, isScanned }: Setting,
-    before: BucketProperties,
     wanted: BucketProperties,
   ): Promise<void> {
     if (!wanted.strong) {
@@ -457,8 +483,7 @@ export class BucketAdmin {
       throw notEmpty(`change "strong": bucket "${name}" holds keys; use a new bucket`);
     }
     if (this.strongObstacle !== undefined) throw notStrong(this.strongObstacle);
-    if (isScanned === true || (await this.mayBeStrong(name, wanted.n)))
-      return this.expectFixedN(name, before, wanted);
+    if (isScanned === true || (await this.mayBeStrong(name, wanted.n))) return;
     throw notEmpty(
       `change "strong", or "n" of a strong bucket: bucket "${name}" holds keys, or tombstones ` +
         "that are not garbage-collected yet (gc-delay); use a new bucket",
@@ -592,6 +617,19 @@ export class BucketAdmin {
         `or run \`hutch buckets set ${name} --n ${n} --force\` (with REST, ?force=1)`,
     );
   }
+}
+
+/** The properties after the request. @throws HutchError `bad-property` */
+function wantedBy({ mode, properties }: Setting, before: BucketProperties): BucketProperties {
+  const wanted = { ...(mode === "put" ? DEFAULT_BUCKET_PROPERTIES : before), ...properties };
+  checkProperties(wanted);
+  if (wanted.cache !== null && (properties.n ?? 1) !== 1)
+    throw badProperty("n", "1, as a cache has one replica of each key");
+  return wanted;
+}
+
+function needsVote(before: BucketProperties, wanted: BucketProperties): boolean {
+  return kindOf(wanted) !== kindOf(before) || (wanted.strong && wanted.n !== before.n);
 }
 
 /** Whether a change of kind was aborted because a member is unreachable. */

@@ -74,8 +74,7 @@ class Proposer {
   }
 
   async run(): Promise<boolean> {
-    const down = this.#members.find((id) => !this.#node.view.isUp(id));
-    if (down !== undefined) throw this.#unavailable(down, "is down");
+    expectAllUp(this.#node, this.#change.bucket);
     let ballot: Ballot | undefined;
     try {
       ballot = await this.#prepare();
@@ -164,25 +163,33 @@ class Proposer {
     const what = isStrong || this.#change.allowed === "nothing" ? "keys or tombstones" : "keys";
     throw new HutchError(
       "bucket-not-empty",
-      this.#message(member, `holds ${what} of it; use a new bucket`),
+      refusalText(this.#node, this.#change.bucket, member, `holds ${what} of it; use a new bucket`),
     );
   }
 
   #failureOf(member: NodeId, thrown: unknown): unknown {
     if (!isExpected(thrown) || isStillScanning(thrown) || member === this.#node.id) return thrown;
     if (!(thrown instanceof HutchError)) this.#fenced.delete(member);
-    return this.#unavailable(member, `has failed to respond (${messageOf(thrown)})`);
-  }
-
-  #unavailable(member: NodeId, state: string): HutchError {
-    return new HutchError(
-      "unavailable",
-      this.#message(member, `${state}; retry when every node is up`),
+    return unavailable(
+      this.#node,
+      this.#change.bucket,
+      member,
+      `has failed to respond (${messageOf(thrown)})`,
     );
   }
+}
 
-  #message(member: NodeId, state: string): string {
-    const name = this.#node.view.nameOf(member);
-    return `Cannot change the kind of bucket "${this.#change.bucket}": node "${name}" ${state}`;
-  }
+/** @throws HutchError `unavailable` unless every member is up, as a change of kind needs */
+export function expectAllUp(node: NodeParts, bucket: string): void {
+  const down = [node.id, ...node.view.others].sort().find((id) => !node.view.isUp(id));
+  if (down !== undefined) throw unavailable(node, bucket, down, "is down");
+}
+
+function unavailable(node: NodeParts, bucket: string, member: NodeId, state: string): HutchError {
+  const text = refusalText(node, bucket, member, `${state}; retry when every node is up`);
+  return new HutchError("unavailable", text);
+}
+
+function refusalText({ view }: NodeParts, bucket: string, member: NodeId, state: string): string {
+  return `Cannot change the kind of bucket "${bucket}": node "${view.nameOf(member)}" ${state}`;
 }

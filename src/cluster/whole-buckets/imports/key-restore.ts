@@ -120,6 +120,14 @@ export class KeyRestore {
     return this.#node.buckets.takesSaved(bucket, hlcOfWallMs(savedMs));
   }
 
+  checkProperties(
+    bucket: string,
+    saved: Partial<BucketProperties>,
+    savedMs: number,
+  ): Promise<void> {
+    return this.#parts.bucketAdmin.checkRestore(bucket, saved, hlcOfWallMs(savedMs));
+  }
+
   restoreProperties(
     bucket: string,
     saved: Partial<BucketProperties>,
