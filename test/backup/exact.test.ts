@@ -1,7 +1,7 @@
 /** `restore --exact`, `--changed-since` and `--list`, repeated selections, and the reports of import and export. */
 // Needs real time.
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { runInTerminal } from "../harness/node-process.ts";
 import { type Contents, counts, expectExit, LARGE, large, Site, type Store } from "./fixture.ts";
 
@@ -223,11 +223,12 @@ test.each([false, true])(
 );
 
 test.each(["users.ndjson", "users.csv.gz"])(
-  "an unknown bucket replaces %s only while that has no keys",
+  "an unknown bucket neither creates nor replaces %s",
   async (name) => {
     const file = site.path(name);
-    for (const bucket of ["usres", "usres", "users"])
-      expectExit(await store.run("export", bucket, file), 0);
+    expectExit(await store.run("export", "usres", file), 64);
+    expect(existsSync(file)).toBe(false);
+    expectExit(await store.run("export", "users", file), 0);
     const good = readFileSync(file);
     expect(expectExit(await store.run("export", "usres", file), 64).stderr).toContain('"usres"');
     expect(readFileSync(file)).toEqual(good);

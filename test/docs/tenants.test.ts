@@ -29,7 +29,7 @@ const BEFORE = {
     {...,"quotaBytes":10737418240,...,"size":{"keys":2,"bytes":25...}}`),
   "save acme-final": script("kill -HUP $NODE"),
   "--undelete": steps(`
-    $ hutch export acme - 2> /dev/null | grep -o '"key":"[^"]*"' | sort
+    $ curl -s localhost:7001/v1/export/acme -H "Authorization: Bearer $HUTCH_TOKEN" | grep -o '"key":"[^"]*"' | sort
     "key":"drafts/1"
     "key":"users/ann"`),
 };
@@ -51,8 +51,8 @@ const CLAIMS = steps(`
   $ hutch buckets delete acme-test --with-keys --yes
   ...
 
-  $ hutch export acme-test - --format csv 2> /dev/null | grep -c users/ann || true
-  0
+  $ hutch export acme-test - 2> /dev/null || echo $?
+  64
 
   $ hutch snapshot restore acme-monday --bucket acme --as acme-test --dry-run
   ...

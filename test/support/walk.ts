@@ -11,6 +11,7 @@
 
 import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { EXIT } from "../../src/cli/console/exit-codes.ts";
 import { freePort } from "../harness/free-port.ts";
 import { compare } from "./page-words.ts";
 import { type Block, ROOT, stepsOf } from "../harness/pages.ts";
@@ -109,8 +110,9 @@ export class Walk {
       const told = this.#asOnPage(printed);
       const { bound, difference } = compare(command, expected, told);
       const isRefused = told.includes(PROBLEM) && !expected.join("\n").includes(PROBLEM);
+      const wantedCode = expected[0]?.endsWith("(siblings):") ? EXIT.refused : EXIT.ok;
       const failed =
-        exitCode === 0 && !isRefused ? difference : `it ended with ${exitCode}\n${told}`;
+        exitCode === wantedCode && !isRefused ? difference : `it ended with ${exitCode}\n${told}`;
       if (failed === "") return this.#keep(bound);
       if (!ONLY_LOOKS.test(command) || performance.now() > untilMs)
         throw new Error(`line ${line}: ${command}: ${failed}`);

@@ -6,7 +6,9 @@ import { buildProgram } from "../../../src/cli/program.ts";
 import { SETTINGS, SETTING_KEYS, settingName } from "../../../src/config.ts";
 import { code, codes, page } from "./markdown.ts";
 
-const INTRO = `\`hutch\` without a command runs one node. \`hutch help COMMAND\` prints a short help with examples, and \`--help-all\` the whole one where there is more. Every command ends with one of the [exit codes](exit-codes.md).`;
+const INTRO = `\`hutch\` without a command runs one node. \`hutch help COMMAND\` prints a short help with examples, and \`--help-all\` the whole one where there is more. Every command ends with one of the [exit codes](exit-codes.md).
+
+An option with an empty value, as in \`--url "$UNSET"\`, gives exit code 64. Only the filters of \`list\` and \`watch\`, and the [settings](settings.md) whose default is empty, may be empty.`;
 
 const HELP = new HutchCommand().createHelp();
 const CONNECTION_OPTIONS = optionsOf(clientCommand(new HutchCommand(), "any", ""));

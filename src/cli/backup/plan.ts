@@ -7,7 +7,7 @@ import { HutchError } from "../../base/errors.ts";
 import type { RestoreMode } from "../../administration/restore.ts";
 import { checkBucket, splitAddress } from "../console/connect.ts";
 import { type Options, allValues } from "../console/option-values.ts";
-import { Selection, hasAllKeys, KeyRange } from "../../backup/transfer/selection.ts";
+import { Selection, KeyRange } from "../../backup/transfer/selection.ts";
 import type { Backup, NamedBucket } from "../../backup/format/manifest.ts";
 import type { RestoreSource } from "./restore-source.ts";
 import { SavedKeys } from "../../backup/format/saved-keys.ts";
@@ -62,13 +62,7 @@ export function planOf(source: RestoreSource, { mode, selection, target }: Wish)
   };
 }
 
-function checkSelection({ buckets, ranges }: Selection, options: Options): void {
-  // An unset variable of a script must not widen a deletion to the whole bucket.
-  if (options["exact"] === true && options["prefix"] !== undefined && hasAllKeys(ranges))
-    throw new HutchError(
-      "usage",
-      "Cannot use --exact with an empty --prefix; leave --prefix out to select all keys",
-    );
+function checkSelection({ buckets }: Selection, options: Options): void {
   const needy = ["prefix", "as", "overwrite"].find((name) => options[name] !== undefined);
   if (needy !== undefined && buckets.length === 0)
     throw new HutchError("usage", `Cannot use --${needy} for all buckets; pass --bucket NAME too`);

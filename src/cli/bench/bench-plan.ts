@@ -92,8 +92,7 @@ export function benchPlan(options: Options): BenchPlan {
 
 function sharesOf(options: Options): Shares {
   const read = Number(options["readRatio"]);
-  if (!(read >= 0 && read <= 1) || options["readRatio"] === "")
-    throw refusedOption(options, "readRatio", "a share from 0 to 1");
+  if (!(read >= 0 && read <= 1)) throw refusedOption(options, "readRatio", "a share from 0 to 1");
   return { read, write: 1 - read };
 }
 

@@ -25,8 +25,7 @@ export const KEY_COMMANDS: Commands = {
     clientCommand(program, "get <BUCKET/KEY>", "print the value of a key")
       .description(
         "Prints the value of a key, or writes it to --file. Concurrent values (siblings) are " +
-          "printed as a table, with exit code 0. With --file, siblings give exit code 78. Fails over to another " +
-          "node of --url.",
+          "shown as a table on standard error, with exit code 78. Fails over to another node of --url.",
       )
       .option("--file <FILE>", "write it to this file, replaced only when complete")
       .option("--context-only", "print only the causal context, for --context of a write")
@@ -118,6 +117,7 @@ export const KEY_COMMANDS: Commands = {
       .option("--limit <NUMBER>", "maximum number of keys (default: 1000)")
       .option("--reverse", "from the last key to the first")
       .option("--values", "print the values too")
+      .takesEmpty("--prefix", "--start", "--end", "--delimiter")
       .addOption(jsonOption())
       .examples("hutch list demo/user/ --delimiter /", "hutch list demo --values --json")
       .does(async () => (await import("../keys/keys.ts")).listKeys),
@@ -133,6 +133,7 @@ export const KEY_COMMANDS: Commands = {
         "start earlier: 10m, a timestamp, an id from --json, or 0 for all keys",
       )
       .option("--json", "print JSON lines with the values, and ids to resume from")
+      .takesEmpty("--prefix", "--since")
       .examples("hutch watch orders", "hutch watch orders/2026/ --since 10m")
       .does(async () => (await import("../keys/keys.ts")).watchBucket),
 

@@ -83,6 +83,9 @@ export class HutchCommand extends Command {
   /** The options for each of whose values the command runs once. */
   #repeated: readonly string[] = [];
 
+  /** The options that may be empty. */
+  readonly #emptiable = new Set<string>();
+
   /** The whole command line. Only the program has it, not its commands. */
   #typed: readonly string[] = [];
 
@@ -112,7 +115,24 @@ export class HutchCommand extends Command {
     const { argChoices, flags, long } = option;
     if (isPathPlaceholder(flags)) option.argParser((path) => atHome(path, homeFolder()));
     if (argChoices !== undefined) option.argParser((text) => choiceOf(text, argChoices, long!));
+    // This listener precedes that of the parser.
+    this.on(`option:${option.name()}`, (text: unknown) => this.#refuseEmpty(option, text));
     return super.addOption(option);
+  }
+
+  /** Lets these options be empty, because that has a meaning. */
+  takesEmpty(...flags: readonly string[]): this {
+    for (const flag of flags) this.#emptiable.add(flag);
+    return this;
+  }
+
+  /** An unset variable of a script must not select the default cluster, or all keys. */
+  #refuseEmpty(option: Option, text: unknown): void {
+    if (text !== "" || this.#emptiable.has(option.long!)) return;
+    throw new TypingMistake(
+      `Cannot use an empty ${option.long}; check whether a variable is unset`,
+      flagsOf(option),
+    );
   }
 
   override addArgument(argument: Argument): this {

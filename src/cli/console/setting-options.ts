@@ -3,7 +3,7 @@
  * and file make together.
  */
 
-import { type Command, Option } from "commander";
+import { Option } from "commander";
 import { HutchError } from "../../base/errors.ts";
 import { atHome } from "../../base/machine/home.ts";
 import {
@@ -18,13 +18,17 @@ import { isLinkVariable } from "../../config/foreign-variables.ts";
 import { type ConfigFile, type LoadedConfig, loadConfig } from "../../config/load-config.ts";
 import { REMOVED_NAMES, removalOf } from "../../config/removed-settings.ts";
 import { readConfigFile } from "./config-file.ts";
+import type { HutchCommand } from "./hutch-command.ts";
 import { homeFolder } from "../../bun/home-folder.ts";
 import { withSecretPaths } from "./secret-paths.ts";
 import { parseVariable } from "../../base/text/spellings.ts";
 import type { Options } from "./option-values.ts";
 
 /** Gives `command` a flag for every setting but those of `except`, under the headings of the table. */
-export function addSettingOptions(command: Command, except: readonly SettingKey[] = []): Command {
+export function addSettingOptions(
+  command: HutchCommand,
+  except: readonly SettingKey[] = [],
+): HutchCommand {
   for (const key of SETTING_KEYS) {
     if (except.includes(key)) continue;
     const { about, group, kind, default: defaultValue }: AnySetting = SETTINGS[key];
@@ -33,6 +37,7 @@ export function addSettingOptions(command: Command, except: readonly SettingKey[
     const suffix = shown === "" || kind.placeholder === "" ? "" : ` (default: ${shown})`;
     const option = new Option(`--${settingName(key)}${value}`, `${about}${suffix}`);
     command.addOption(option.helpGroup(`${group[0]!.toUpperCase()}${group.slice(1)}:`));
+    if (shown === "") command.takesEmpty(option.long!);
   }
   for (const name of REMOVED_NAMES) {
     const refuse = (): never => {

@@ -95,8 +95,13 @@ export function clearPassingLine(): void {
  * as invoked.
  */
 export function note(line: string): void {
+  noteAsIs(line.replaceAll(/`hutch(?=[ `])/g, `\`${NAME}`));
+}
+
+/** Like `note`, for a line with stored keys or values. */
+export function noteAsIs(line: string): void {
   clearPassingLine();
-  const text = `${harmless(line.replaceAll(/`hutch(?=[ `])/g, `\`${NAME}`))}\n`;
+  const text = `${harmless(line)}\n`;
   lastNoteWritten = new Promise((resolve) => {
     const hasRoom = process.stderr.write(text, resolve);
     if (hasRoom) resolve(undefined);

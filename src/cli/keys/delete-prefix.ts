@@ -14,6 +14,7 @@ import { Progress } from "../console/progress.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import { countText } from "../console/table.ts";
 import { asCalled, note, print, visible } from "../console/terminal.ts";
+import { expectBucket } from "./existing-bucket.ts";
 
 const POLL_MS_MIN = 20;
 const POLL_MS_MAX = 1000;
@@ -44,7 +45,6 @@ function checkOptions(bucket: string, options: Options): void {
   if (MODES.filter((name) => options[name] !== undefined).length > 1)
     refuse("pass only one of --prefix, --all, --follow and --cancel");
   if (bucket.includes("/")) refuse(`"${visible(bucket)}" names a key; pass only the bucket`);
-  if (options["prefix"] === "") refuse("--prefix is empty; use --all for the whole bucket");
   if (options["context"] !== undefined || options["consistency"] !== undefined)
     refuse("--context and --consistency are for one key");
   if (options["dryRun"] === true && (options["follow"] ?? options["cancel"]) !== undefined)
@@ -52,6 +52,7 @@ function checkOptions(bucket: string, options: Options): void {
 }
 
 async function beginJob(bucket: string, path: string, options: Options): Promise<void> {
+  await expectBucket("delete keys in", bucket, options);
   const client = connect(options);
   const { prefix } = options;
   const hasPrefix = typeof prefix === "string";

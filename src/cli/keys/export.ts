@@ -8,27 +8,25 @@
  * (comma or tab) and gzip compression.
  */
 
-import { readFileSync, statSync } from "node:fs";
-import { gunzipSync } from "node:zlib";
 import { utf8 } from "../../base/bytes.ts";
-import { HutchError, attempt } from "../../base/errors.ts";
+import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { withRetries } from "../../backup/transfer/with-retries.ts";
 import { checkBucket, connect } from "../console/connect.ts";
-import { type ListedBucket, ask } from "../../administration/answers.ts";
+import type { ListedBucket } from "../../administration/answers.ts";
 import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 import { type Subject, subjectIn } from "../../backup/transfer/bookmark.ts";
 import { Witnesses, fateOf } from "../../backup/transfer/witnesses.ts";
-import { exportedLines, keyOfLine, linesIn, isUsed } from "../../backup/transfer/export-lines.ts";
+import { exportedLines, keyOfLine, linesIn } from "../../backup/transfer/export-lines.ts";
+import { expectBucket } from "./existing-bucket.ts";
 import { ExportTable } from "./export-table.ts";
 import { type ExportTarget, isStandardOutput, openTarget } from "./export-target.ts";
 import type { Options } from "../console/option-values.ts";
 
 const NEWLINE = 0x0a;
 const PAGE_KEYS = 1000;
-const EMPTY_TABLE_BYTES_MAX = 1024;
 const TABLE_NAME = /\.(?:csv|tsv|tab)(?:\.gz)?$/i;
 const TABBED_NAME = /\.(?:tsv|tab)(?:\.gz)?$/i;
 
@@ -43,7 +41,7 @@ export async function exportFile(bucket: string, file: string, options: Options)
     ? "the export of a table cannot be resumed"
     : await subjectIn(client, { export: bucket, ...(isPacked && { packed: "gzip" }) });
   const table = new ExportTable(options["plainCells"] === true, separator);
-  if (hasContent(file, isPacked, table.heading)) await expectKnown(client, bucket, file);
+  await withRetries(() => expectBucket("export", bucket, options));
   const isWatched = process.stderr.isTTY && !isStandardOutput(file);
   const total = isWatched ? await estimatedKeys(client, bucket) : NaN;
   const progress = new Progress();
@@ -93,27 +91,6 @@ async function openExport(
 async function estimatedKeys(client: Client, bucket: string): Promise<number> {
   const shown = await client.json(`/v1/buckets/${bucket}`).catch(() => ({}));
   return (shown as Partial<ListedBucket>).size?.keys ?? NaN; // by the OpenAPI document
-}
-
-/** @param heading all that the table of an empty bucket has */
-function hasContent(file: string, isPacked: boolean, heading: string): boolean {
-  const stats = isStandardOutput(file) ? undefined : attempt(Error, () => statSync(file));
-  if (stats === undefined || !stats.isFile() || stats.size === 0) return false;
-  const read = (): string => String(isPacked ? gunzipSync(readFileSync(file)) : readFileSync(file));
-  return stats.size > EMPTY_TABLE_BYTES_MAX || attempt(Error, read) !== heading;
-}
-
-/** Any name is a valid, empty bucket, so a mistyped one would destroy the last export. */
-async function expectKnown(client: Client, bucket: string, file: string): Promise<void> {
-  const { buckets } = await withRetries(() => ask(client, "/v1/buckets"));
-  if (buckets.some(({ name }) => name === bucket)) return;
-  // A node lists only the buckets that have properties, or of which it has stored a key.
-  if (await withRetries(() => isUsed(client, bucket))) return;
-  throw new HutchError(
-    "usage",
-    `Cannot replace "${visible(file)}" by an empty export: bucket "${bucket}" has no keys and no properties; ` +
-      "`hutch buckets` lists the names, or choose another file",
-  );
 }
 
 /** The counts of this run, without those of an earlier part. */

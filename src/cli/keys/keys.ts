@@ -15,7 +15,15 @@ import type {
 } from "../../client/client.ts";
 import { Incoming } from "../../client/operations/download.ts";
 import type { ListedJson } from "../../client/wire/listing.ts";
-import { asCalled, note, outputDrained, print, styled, visible } from "../console/terminal.ts";
+import {
+  asCalled,
+  note,
+  noteAsIs,
+  outputDrained,
+  print,
+  styled,
+  visible,
+} from "../console/terminal.ts";
 import { type Options, allValues, wholeNumber } from "../console/option-values.ts";
 import { checkBucket, connect, connectionFlags, splitAddress } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
@@ -60,8 +68,7 @@ export async function getKey(address: string, options: Options): Promise<void> {
   if (reading.kind === "absent") process.exitCode = EXIT.notFound;
   if (isAbout) return print(reading.context);
   showReading(address, reading, options);
-  // With siblings, the output is not a value that belongs in the file.
-  if (file !== undefined && reading.kind === "siblings") process.exitCode = EXIT.refused;
+  if (reading.kind === "siblings") process.exitCode = EXIT.refused;
 }
 
 function showReading(address: string, reading: Reading, options: Options): void {
@@ -78,21 +85,22 @@ function showReading(address: string, reading: Reading, options: Options): void 
   }
 }
 
+/** The table is no value, so it must reach neither a pipe nor a file. */
 function showSiblings(
   address: string,
   { siblings, context }: Extract<Reading, { kind: "siblings" }>,
   options: Options,
 ): void {
-  print(
-    styled("yellow", `${visible(address)} has ${siblings.length} concurrent values (siblings):`),
-  );
+  const { stderr } = process;
+  const heading = `${visible(address)} has ${siblings.length} concurrent values (siblings):`;
+  noteAsIs(styled("yellow", heading, stderr));
   for (const sibling of siblings) {
     const value =
-      sibling.deleted === true ? styled("dim", "(deleted)") : visible(siblingText(sibling));
-    print(`  ${styled("cyan", sibling.dot)}  ${value}`);
+      sibling.deleted === true ? styled("dim", "(deleted)", stderr) : visible(siblingText(sibling));
+    noteAsIs(`  ${styled("cyan", sibling.dot, stderr)}  ${value}`);
   }
-  print("to keep one, write it with the context of this read:");
-  print(`  ${asCalled(commandToResolve(address, context))}${connectionFlags(options)}`);
+  note("to keep one, write it with the context of this read:");
+  noteAsIs(`  ${asCalled(commandToResolve(address, context))}${connectionFlags(options)}`);
 }
 
 /** The command is for copying into a shell, so the key is quoted and cannot be executed. */

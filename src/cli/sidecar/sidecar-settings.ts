@@ -1,5 +1,5 @@
 /** The settings of a sidecar, mostly those of a node. They come from flags and variables; a file would be a node's. */
-import { type Command, Option } from "commander";
+import { Option } from "commander";
 import { HutchError } from "../../base/errors.ts";
 import { atHome } from "../../base/machine/home.ts";
 import { isLoopback } from "../../base/machine/this-machine.ts";
@@ -13,6 +13,7 @@ import {
   formatAddress,
   toggle,
 } from "../../config/setting-kinds.ts";
+import type { HutchCommand } from "../console/hutch-command.ts";
 import type { Options } from "../console/option-values.ts";
 import { ownVariable } from "../console/setting-options.ts";
 
@@ -49,13 +50,14 @@ const KINDS: Readonly<Record<SidecarKey, Pick<AnySetting, "kind" | "default">>> 
 
 const KEYS = Object.keys(ABOUT) as SidecarKey[]; // the keys of a constant object are known
 
-export function addSidecarSettings(command: Command): void {
+export function addSidecarSettings(command: HutchCommand): void {
   for (const key of KEYS) {
     const { kind, default: defaultValue } = KINDS[key];
     const value = kind.placeholder === "" ? "" : ` <${kind.placeholder}>`;
     const shown = value === "" || defaultValue === undefined ? "" : kind.show(defaultValue);
     const suffix = shown === "" ? "" : ` (default: ${shown})`;
     command.option(`--${dashedName(key)}${value}`, ABOUT[key] + suffix);
+    if (shown === "" && defaultValue !== undefined) command.takesEmpty(`--${dashedName(key)}`);
   }
 }
 

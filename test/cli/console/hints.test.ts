@@ -129,7 +129,7 @@ test("the command of `hutch get` resolves siblings", async () => {
   await store.setBucket("twins", { blindPut: "sibling", siblingsMax: 2 });
   for (const value of ["a", "b"]) await store.put("twins/k", value);
   expect((await run("put twins/k c")).stderr).toContain("try: `hutch get` shows the siblings");
-  await follow((await run("get twins/k")).stdout);
+  await follow((await run("get twins/k")).stderr);
   expect((await run("get twins/k")).stdout).toBe("VALUE");
 });
 

@@ -6,6 +6,7 @@ import { checkBucket, splitAddress, urlsFrom } from "../../../src/cli/console/co
 import { type NoAnswer, noAnswer } from "../../../src/cli/console/no-answer.ts";
 import { TypingMistake } from "../../../src/cli/console/terminal.ts";
 import { buildProgram } from "../../../src/cli/program.ts";
+import { SETTINGS, SETTING_KEYS, settingName } from "../../../src/config.ts";
 
 const program = buildProgram();
 
@@ -47,6 +48,26 @@ describe("a slip in", () => {
           );
     }
     expect((await mistakeIn(["help", "qqqq"])).advice).toBe("hutch help");
+  });
+
+  test("a script leaves no option empty, but for filters and for settings that are empty by default", async () => {
+    const filters = ["prefix", "start", "end", "delimiter"].map((name) => `list --${name}`);
+    const spared = [...filters, "watch --prefix", "watch --since"];
+    const emptySettings = SETTING_KEYS.filter((key) => String(SETTINGS[key].default) === "");
+    const settingFlags = emptySettings.map((key) => `--${settingName(key)}`);
+    for (const [path, command] of leaves)
+      for (const { long, required, optional } of command.options) {
+        if (!required && !optional) continue;
+        const line = `${path.join(" ")} ${long}`;
+        const hasSettings = /^(serve|cluster|sidecar|config print) /.test(line);
+        const isSetting = hasSettings && settingFlags.includes(long!);
+        const isSpared = spared.includes(line) || (isSetting && line !== "cluster --data-dir");
+        for (const empty of [[long!, ""], [`${long}=`]]) {
+          // The last word keeps a command that takes the option from running.
+          const { message } = await mistakeIn([...path, ...empty, "--no-such-option"]);
+          expect([line, message.includes(`an empty ${long};`)]).toEqual([line, !isSpared]);
+        }
+      }
   });
 
   const shortened = (flag: string): string => flag.slice(0, 4) + flag.slice(5);

@@ -213,6 +213,8 @@ test("a restore and an export start over when the bucket was dropped, and an exp
   await store.put(`copy/${LAST}`, "v");
   expectExit(await interrupting.run("export", "copy", file), 77);
   await drop("copy");
+  expectExit(await store.run("export", "copy", file), 64);
+  await store.setBucket("copy", { siblingsMax: 7 });
   expect((await store.run("export", "copy", file)).stderr).toContain("starting over");
   expect(readFileSync(file, "utf8")).not.toContain('"value"');
   // The deletion is later than the backup, so a plain restore keeps it, and says so.

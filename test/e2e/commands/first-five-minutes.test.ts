@@ -105,10 +105,11 @@ describe("the first five minutes", () => {
     await fetch(`${url}/v1/buckets/cart`, properties);
     await hutch(["put", "cart/7", "apple"], { environment });
     await hutch(["put", "cart/7", "pear"], { environment });
-    const { stdout } = await hutch(["get", "cart/7"], { environment });
-    expect(stdout).toContain("cart/7 has 2 concurrent values (siblings):");
-    expect(stdout).toMatch(/  \S+  apple\n/);
-    const context = /--context (\S+)/.exec(stdout)![1]!;
+    const { exitCode, stdout, stderr } = await hutch(["get", "cart/7"], { environment });
+    expect([exitCode, stdout]).toEqual([78, ""]);
+    expect(stderr).toContain("cart/7 has 2 concurrent values (siblings):");
+    expect(stderr).toMatch(/  \S+  apple\n/);
+    const context = /--context (\S+)/.exec(stderr)![1]!;
     await hutch(["put", "cart/7", "both", "--context", context], { environment });
     expect((await hutch(["get", "cart/7"], { environment })).stdout).toBe("both");
   });

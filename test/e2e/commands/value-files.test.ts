@@ -154,7 +154,7 @@ describe("hutch put --file, hutch get --file", () => {
     await run("buckets", "set", "two", "--blind-put", "sibling");
     for (const value of ["a", "b"]) await run("put", "two/k", value);
     const several = await run("get", "two/k", "--file", path("none"));
-    expect([several.exitCode, several.stdout]).toEqual([78, expect.stringContaining("siblings")]);
+    expect([several.exitCode, several.stderr]).toEqual([78, expect.stringContaining("siblings")]);
     expect(readdirSync(directory)).not.toContain("none");
     const printed = await run("get", "media/film.webm", "--json", "--file", path("none"));
     expect(printed.exitCode).toBe(64);
