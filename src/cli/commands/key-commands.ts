@@ -266,9 +266,7 @@ export const KEY_COMMANDS: Commands = {
 function addSet(buckets: HutchCommand): void {
   const brief = { without: `${USUALLY.without} cache-policy siblings-max quota-bytes force` };
   clientCommand(buckets, "set <BUCKET>", "create a bucket, or set its properties", { brief })
-    .description(
-      "Creates the bucket if it is missing. Sets the named properties on all nodes, and keeps the others.",
-    )
+    .description("Creates a missing bucket, and sets the named properties. Others stay.")
     .option("--n <NUMBER>", "replication factor, 1 to 15")
     .option("--conflicts <siblings|lww>", "keep siblings, or last write wins")
     .option("--blind-put <supersede|sibling>", "effect of a PUT without a context")
