@@ -1,11 +1,14 @@
 #!/bin/sh
 # Installs the node whose files are in this folder, which `hutch init` wrote, and starts it. Run it as root:
 #
-#   sh install.sh [EXECUTABLE]
+#   sh install.sh [--plan | --no-restart] [EXECUTABLE]
 #
 # A later run installs what has changed, and then reloads or restarts the node. It needs EXECUTABLE only for an upgrade.
 # It succeeds when the node is ready, or when the node of a new cluster runs and waits for the other machines. It waits
 # for at most WAIT_SECONDS (600). With DESTDIR, all files go below that directory and belong to the current user.
+#
+# apply.sh uses the options. --plan only checks, and prints whether the node needs a start, a reload or a restart.
+# --no-restart exits with 76 instead of restarting a member of the cluster.
 set -eu
 umask 077
 
@@ -14,6 +17,8 @@ fail() {
   exit "$2"
 }
 
+option=
+case ${1:-} in --plan | --no-restart) option=$1 && shift ;; esac
 root=${DESTDIR:-}
 etc=$root/etc/hutch
 units=$root/etc/systemd/system
@@ -37,31 +42,19 @@ for file in $files hutch.service hutch-backup.service hutch-backup.timer ${every
 done
 settings=$("$program" config print --config hutch.toml) ||
   fail "Cannot check hutch.toml with $program; check the file, and that the executable is for $(uname -m)" 78
-[ ! -e "$etc/key.pem" ] || cmp -s key.pem "$etc/key.pem" ||
-  fail "Cannot replace $etc/key.pem: it is the key of another node; use the folder of this machine" 78
+replaced=
+if [ -e "$etc/key.pem" ] && ! cmp -s key.pem "$etc/key.pem"; then
+  [ ! -e "$etc/hutch.toml" ] || replaced=$(sed -n 's/^node-id = "\(.*\)"$/\1/p' "$etc/hutch.toml")
+  grep -qsxF "$replaced" former-nodes ||
+    fail "Cannot replace $etc/key.pem: it is the key of another node; use the folder of this machine" 78
+  ! systemctl is-active --quiet hutch ||
+    fail "Cannot replace the node $replaced: it is running; if its data is lost, run systemctl stop hutch" 78
+fi
 for file in $files; do
   [ ! -e "$etc/$file" ] || cmp -s "$file" "$etc/$file" ||
     grep -qsxF "$(cd "$etc" && sha256sum "$file")" "$etc/installed.sha256" ||
     fail "Cannot replace $etc/$file: it was edited on this machine; copy that file into this folder, or remove it" 78
 done
-
-if [ -n "$root" ]; then
-  admin=$(id -u):$(id -g)
-  service=$admin
-else
-  id hutch >/dev/null 2>&1 || useradd --system --user-group --no-create-home --shell /usr/sbin/nologin hutch
-  admin=root:root
-  service=hutch:hutch
-fi
-
-# put SOURCE TARGET MODE OWNER ACTION replaces the target atomically, and notes what the running node needs.
-# The note is a file, so that it outlasts an interrupted run.
-put() {
-  if cmp -s "$1" "$2"; then return; fi
-  install -m "$3" -o "${4%:*}" -g "${4#*:}" "$1" "$2.new"
-  [ "$5" = reload ] || : >"$etc/needs-restart"
-  mv -f "$2.new" "$2"
-}
 
 setting() { echo "$settings" | sed -n "s/^$1 = \"\(.*\)\"$/\1/p"; }
 
@@ -73,10 +66,12 @@ probe() {
   HUTCH_TOKEN='' NODE_TLS_REJECT_UNAUTHORIZED=0 "$installed" health --ready --url "$scheme://$address" 2>&1
 }
 
+waits_for_seeds() { case $1 in *"waits for its seeds"*) ;; *) return 1 ;; esac; }
+
 # A founder is one of its own seeds. It cannot become ready before the other founders have started.
 waits_for_founders() {
   case ,$(setting seeds), in *",$(setting advertise),"*) ;; *) return 1 ;; esac
-  case $1 in *"waits for its seeds"*) ;; *) return 1 ;; esac
+  waits_for_seeds "$1"
 }
 
 journal() { journalctl --quiet --no-pager --output=cat --unit=hutch --since="@$began"; }
@@ -108,35 +103,68 @@ await_node() {
   done
 }
 
+differs_beyond() { [ "$(grep -Ev "$1" hutch.toml)" != "$(grep -Esv "$1" "$etc/hutch.toml")" ]; }
+
 # Only a starting node uses its seeds, so a ready one needs no restart for them.
-config_needs=restart
-if [ -e "$etc/hutch.toml" ] && [ "$(grep -v '^seeds = ' hutch.toml)" = "$(grep -v '^seeds = ' "$etc/hutch.toml")" ] &&
-  probe >/dev/null; then
-  config_needs=reload
+needs_restart() {
+  [ -e "$etc/needs-restart" ] || ! cmp -s "$program" "$installed" || ! cmp -s hutch.service "$units/hutch.service" ||
+    differs_beyond '^(#|$|seeds = )' || { differs_beyond '^(#|$)' && ! probe >/dev/null; }
+}
+
+action=reload
+! needs_restart || action=restart
+systemctl is-active --quiet hutch || action=start
+# A node that has not found its cluster holds no replica, so it counts as stopped.
+plan=$action
+[ "$action" = start ] || ! waits_for_seeds "$(probe)" || plan=start
+case $option,$plan in
+--plan,*) echo "The node needs: $plan" && exit ;;
+--no-restart,restart) fail "Cannot install without a restart" 76 ;;
+esac
+
+if [ -n "$root" ]; then
+  admin=$(id -u):$(id -g)
+  service=$admin
+else
+  id hutch >/dev/null 2>&1 || useradd --system --user-group --no-create-home --shell /usr/sbin/nologin hutch
+  admin=root:root
+  service=hutch:hutch
 fi
 
+# put SOURCE TARGET MODE OWNER replaces the target atomically.
+put() {
+  if cmp -s "$1" "$2"; then return; fi
+  install -m "$3" -o "${4%:*}" -g "${4#*:}" "$1" "$2.new"
+  mv -f "$2.new" "$2"
+}
+
 (umask 022 && mkdir -p "$etc" "$units" "${installed%/*}")
-put "$program" "$installed" 755 "$admin" restart
-put hutch.toml "$etc/hutch.toml" 600 "$service" "$config_needs"
-for file in key.pem cert.pem ca.pem cluster.keys tokens.json; do
-  put "$file" "$etc/$file" 600 "$service" reload
+# The note is a file, so that it outlasts an interrupted run.
+[ "$action" = reload ] || : >"$etc/needs-restart"
+# The backups of a replaced node have moved to another machine.
+if [ -n "$replaced" ] && [ ! -e backup.env ] && [ -e "$etc/backup.env" ]; then
+  systemctl disable --quiet --now hutch-backup.timer
+  [ ! -e "$etc/points.env" ] || systemctl disable --quiet --now hutch-points
+  rm -f "$etc/backup.env" "$etc/points.env"
+fi
+put "$program" "$installed" 755 "$admin"
+# The key precedes hutch.toml, so that an interrupted replacement is accepted again.
+for file in key.pem cert.pem ca.pem cluster.keys tokens.json hutch.toml; do
+  put "$file" "$etc/$file" 600 "$service"
 done
-put hutch.service "$units/hutch.service" 644 "$admin" restart
+put hutch.service "$units/hutch.service" 644 "$admin"
 if [ -e backup.env ]; then
   (umask 022 && mkdir -p "$root/var/backups")
   install -d -m 700 -o "${service%:*}" -g "${service#*:}" "$root/var/backups/hutch"
-  put backup.env "$etc/backup.env" 600 "$admin" reload
-  [ -z "$every" ] || put points.env "$etc/points.env" 600 "$admin" reload
+  put backup.env "$etc/backup.env" 600 "$admin"
+  [ -z "$every" ] || put points.env "$etc/points.env" 600 "$admin"
   for file in hutch-backup.service hutch-backup.timer ${every:+hutch-points.service}; do
-    put "$file" "$units/$file" 644 "$admin" reload
+    put "$file" "$units/$file" 644 "$admin"
   done
 fi
 (cd "$etc" && sha256sum $files >installed.sha256)
 
 systemctl daemon-reload
-action=reload
-[ ! -e "$etc/needs-restart" ] || action=restart
-systemctl is-active --quiet hutch || action=start
 systemctl enable --quiet hutch
 if [ -n "$every" ]; then
   # The service makes the full backups too. Its restart reads the new settings, and resumes unfinished work.

@@ -22,9 +22,11 @@ import {
   nodeOf,
 } from "../harness/nemesis/namespaces.ts";
 import { directoryOf, makeDirectory, removeRun, runNameOf } from "../harness/nemesis/scratch.ts";
-import { deployCommands } from "../harness/drills/deploy-page.ts";
+import {
+  deployCommands,
+  deployCommandsWith as commandsWith,
+} from "../harness/drills/deploy-page.ts";
 import { blocksOf, pageText } from "../harness/pages.ts";
-import { blockWith } from "../support/guide.ts";
 import { makeMachines } from "../support/fakes/stand-in-machines.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 import { until } from "../harness/until.ts";
@@ -35,20 +37,21 @@ const check = deployCommands("Check the cluster");
 const backup = deployCommands("Backups");
 const add = deployCommands("Add a machine");
 const renew = deployCommands("Renew certificates");
-const token = deployCommands("Change tokens or settings");
+const [setting, token] = [commandsWith(">> deploy/settings"), commandsWith("--id reports")];
 const newKey = deployCommands("Private key leaked", "docs/runbooks.md");
 const restore = deployCommands("Try a restore");
-const commandsWith = (words: string): string =>
-  blockWith(blocksOf(pageText("docs/deploy.md")), words).lines.join("\n");
 const [sidecar, call] = ["./hutch sidecar", "curl "].map(commandsWith);
 const [addToken, switchToken, revokeToken] = ["--id app-2", "mv ", "token revoke"].map(
   commandsWith,
 );
 const foundAgain = deployCommands("Rebuild after the loss of all disks");
 /** The drill on real systemd runs these blocks. */
-const DRILLED_ONLY = ["Replace a lost machine", "Remove a machine", "Upgrade"].map((heading) =>
-  deployCommands(heading),
-);
+const DRILLED_ONLY = [
+  "Replace a lost machine or disk",
+  "Remove a machine",
+  "Upgrade",
+  "Monitor the cluster",
+].map((heading) => deployCommands(heading));
 /** `test/e2e/set-up/growing.test.ts` runs this block. */
 const BY_HAND = [deployCommands("Without `hutch init`")];
 const OPERATOR = ". deploy/operator/operator.env";
@@ -74,11 +77,6 @@ async function run(script: string): Promise<string> {
   if (!isOk) throw new Error(`${script}\n${stdout}\n${stderr}`);
   return stdout;
 }
-
-const installOf = (machine: string): string => {
-  const host = `root@10.0.0.${"abcd".indexOf(machine) + 1}`;
-  return `scp -r deploy/${machine} ${host}:; ssh ${host} sh ${machine}/install.sh`;
-};
 
 async function logged(index: number, words: string, times = 1): Promise<void> {
   const deadlineMs = Date.now() + WAIT_MS;
@@ -113,11 +111,11 @@ afterAll(async () => {
   await removeRun(name);
 });
 
-test("seven commands start three secured nodes, each at its first attempt", async () => {
+test("two commands start three secured nodes, each at its first attempt", async () => {
   expect(blocksOf(pageText("docs/deploy.md"))).toHaveLength(
-    13 + DRILLED_ONLY.length + BY_HAND.length,
+    16 + DRILLED_ONLY.length + BY_HAND.length,
   );
-  expect(install.split("\n")).toHaveLength(7);
+  expect(install.split("\n")).toHaveLength(2);
   expect(await run(install)).toMatch(
     /waits for the other machines[^]*waits for the other machines/,
   );
@@ -143,6 +141,11 @@ test("the application's token reads keys, and a client without a token is refuse
   const get =
     ". deploy/operator/app.env; ./hutch get demo/hello; HUTCH_TOKEN= ./hutch get demo/hello";
   expect(await tryScript(get)).toMatchObject({ isOk: false, stdout: "world" });
+});
+
+test("the application writes to the buckets that the operator has created", async () => {
+  await run(commandsWith("buckets set orders"));
+  await run(". deploy/operator/app.env; ./hutch put names/ann 1; ./hutch delete names/ann");
 });
 
 test("the backup service makes a backup that verifies", async () => {
@@ -177,8 +180,7 @@ testUnless(lacking("systemd-analyze"))("systemd accepts the installed units", as
 
 test("recovery points replace the nightly backup, and give way to it again", async () => {
   const every = (time: string) =>
-    run(`./hutch init deploy --points-every ${time}
-      scp -r deploy/a root@10.0.0.1:; ssh root@10.0.0.1 sh a/install.sh`);
+    run(`./hutch init deploy --points-every ${time}; deploy/apply.sh --only a`);
   const printed = (words: string) =>
     until(words, async () => read(0, "points-journal").includes(words), Boolean);
   await run("echo '# An edited file is kept.' >> deploy/a/backup.env");
@@ -219,15 +221,15 @@ test("no node refuses the application or the backup while their tokens are repla
     );
   const putAt = (index: number): string =>
     `./hutch put demo/token x --url https://10.0.0.${index + 1}:${port}`;
-  // The first machine is installed before the second, so the two may differ.
   const expectWrites = (file: string) => run(`. ./${file}; ${putAt(0)}; ${putAt(1)}`);
   await run(`cp deploy/operator/app.env old.env; cp deploy/operator/backup.token old.token`);
-  await run(forBoth(addToken));
+  // During a run the machines differ.
+  await run(`${forBoth(addToken)} --only a`);
   await expectWrites("old.env");
-  await run([..."bcd"].map(installOf).join("\n"));
+  await run("deploy/apply.sh --only b,c,d");
   await run(forBoth(switchToken));
   await expectWrites("deploy/operator/app.env");
-  await run(forBoth(revokeToken));
+  await run(`${forBoth(revokeToken)} --only a`);
   await expectWrites("deploy/operator/app.env");
   await run(backup);
   for (const old of [". ./old.env;", `${OPERATOR}; HUTCH_TOKEN=$(cat old.token)`]) {
@@ -239,7 +241,6 @@ test("no node refuses the application or the backup while their tokens are repla
 test("after a leak, a machine has a new key, and the old authority is not trusted", async () => {
   const before = read(0, "etc/hutch/key.pem");
   await run(`cp deploy/operator/ca.pem old-ca.pem\n${newKey}`);
-  for (const machine of "bcd") await run(installOf(machine));
   expect(read(0, "etc/hutch/key.pem")).not.toBe(before);
   await run("ssh root@10.0.0.1 systemctl restart hutch");
   await logged(0, " is ready on ", 2);
@@ -248,15 +249,33 @@ test("after a leak, a machine has a new key, and the old authority is not truste
   expect((await tryScript(`${get} --ca old-ca.pem`)).stderr).toMatch(/certificate/i);
 });
 
-test("a changed setting restarts the node", async () => {
-  const edit = `echo 'slow-request = "2s"' >> deploy/c/hutch.toml`;
-  expect(await run(`${edit}; ${INSTALL_C}`)).toMatch(/restarted.*\nThe node is ready/);
-  await logged(2, " is ready on ", 2);
+test("a changed setting restarts each node once", async () => {
+  expect((await run(setting)).match(/restarted.*\nThe node is ready/g)).toHaveLength(4);
+  expect(read(3, "etc/hutch/hutch.toml")).toContain('slow-request = "500ms"');
+  expect(readdirSync(on(3, "root"))).not.toContain(".hutch-apply");
 });
 
-test("new seeds are installed without a restart", async () => {
+test("a lost disk: no other node restarts until its successor runs on the same machine", async () => {
+  const [stop, ...replace] = commandsWith("--replace b").split("\n");
+  const early = await tryScript(
+    `cp -a deploy trial; ${replace.join("\n").replaceAll("deploy", "trial")} --only f`,
+  );
+  expect(early.stderr).toContain("Cannot replace the node b: it is running");
+  await run(`${stop}; ssh root@10.0.0.2 rm -r /var/lib/hutch`);
+  const held = await tryScript(`echo 'slow-request = "2s"' > deploy/settings.toml
+    ./hutch init deploy; deploy/apply.sh --only a --wait 1`);
+  expect(held.stderr).toMatch(/Cannot spare a now[^]*not changed: a\n/);
+  await run(`rm deploy/settings.toml\n${setting.split("\n")[0]}`);
+  expect(await run(replace.join("\n"))).not.toContain("restarted");
+  expect(read(1, "etc/hutch/hutch.toml")).toMatch(/node-id = "f"[^]*slow-request = "500ms"/);
+  const get = `./hutch get demo/hello --url https://10.0.0.2:${port}`;
+  expect(await run(`${OPERATOR}; ${get}`)).toBe("world");
+});
+
+test("new seeds and comments are installed without a restart", async () => {
   const before = read(2, "pid");
-  const edit = `sed -i 's/^seeds = \\[/&"10.0.0.4:7101",/' deploy/c/hutch.toml`;
+  const edit = `sed -i 's/^seeds = \\[/&"10.0.0.4:7101",/' deploy/c/hutch.toml
+    echo '# A comment' >> deploy/c/hutch.toml`;
   expect(await run(`${edit}; ${INSTALL_C}`)).toContain("reloaded");
   expect(read(2, "etc/hutch/hutch.toml")).toContain(`${addresses[3]}:7101`);
   expect(read(2, "pid")).toBe(before);
@@ -266,7 +285,9 @@ test("the install script fails with the log if the node refuses a file, or stops
   const refused = await tryScript(`echo nonsense > deploy/c/tokens.json; ${INSTALL_C}`);
   expect(refused).toMatchObject({ isOk: false, stdout: "" });
   expect(refused.stderr).toMatch(/tokens_kept[^]*has refused a file/);
-  const stopped = await tryScript(`echo >> deploy/c/hutch.service; ${INSTALL_C}`);
+  const held = await tryScript(`echo >> deploy/c/hutch.service; ${INSTALL_C} --no-restart`);
+  expect(held.stderr).toContain("Cannot install without a restart");
+  const stopped = await tryScript(INSTALL_C);
   expect(stopped).toMatchObject({ isOk: false, stdout: "" });
   expect(stopped.stderr).toMatch(/tokens.json[^]*Cannot keep the node running/);
 });
@@ -286,7 +307,7 @@ test("the install script refuses another node's folder, and keeps an edited file
   );
   expect(other).toMatchObject({ isOk: false, stderr: expect.stringContaining("another node") });
   appendFileSync(on(1, "etc/hutch/cluster.keys"), "\n");
-  const edited = await tryScript("ssh root@10.0.0.2 sh b/install.sh");
+  const edited = await tryScript("deploy/apply.sh --only f");
   expect(edited).toMatchObject({ isOk: false, stderr: expect.stringContaining("was edited") });
 });
 
@@ -298,11 +319,11 @@ test("after a replacement and the loss of all disks, the nodes say how to found 
   }
   await run(`rm deploy/c/hutch.toml deploy/c/tokens.json deploy/c/hutch.service
     ./hutch init deploy --remove d --replace a --add e=10.0.0.1`);
-  const installs = [installOf("b"), installOf("c"), installOf("a").replaceAll(/\ba\b/g, "e")];
-  for (const script of installs) await tryScript(script.replace(" sh ", " WAIT_SECONDS=0 sh "));
+  expect((await tryScript("deploy/apply.sh --wait 0 ./hutch")).stderr).toContain(
+    "failed on: c f e",
+  );
   await logged(1, "run `hutch init DIR --found-again`");
-  expect(await run(foundAgain)).toContain("sh c/install.sh ./hutch");
-  for (const script of installs.slice(1)) await run(script);
+  await run(foundAgain);
   for (const index of [0, 1, 2]) await logged(index, " is ready on ");
   expect(await run(check)).toEndWith("world");
 });

@@ -10,11 +10,10 @@ const BEFORE = {
   "hutch doctor": script("hutch put demo/hello world && hutch snapshot save first"),
   "mkdir larger-disk": script("hutch cluster --kill n2"),
   "hutch leave n2": steps("$ hutch health --ready --url http://127.0.0.1:7002\n..."),
-  "--replace n3": script("hutch cluster --kill n3"),
   "--replace n1": script("hutch cluster --kill n1 && rm -r .hutch/n1"),
 };
 
-testUnless(WHY_NO_WALK)("docs/operations.md: add, weigh, leave, replace, lost disk, repair", () =>
+testUnless(WHY_NO_WALK)("docs/operations.md: add, weigh, leave, replace, repair", () =>
   withWalk({ HUTCH_PRESET: "local" }, async (walk) => {
     const survivor = steps("$ hutch get demo/hello\nworld");
     await walk.run([...CLUSTER, ...guide("docs/operations.md", BEFORE), ...survivor, ...STOP_ALL]);

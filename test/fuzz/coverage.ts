@@ -35,6 +35,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "cli/keys/older-checkpoint.ts":
     "`JSON.parse` of a member that `records/` has checked, and `recordFromJson`",
   "cli/init/deployment.ts": "`JSON.parse` of its own file, and `parseMachines`; `test/cli/init`",
+  "cli/init/shared-settings.ts": "a file, by `readConfigFile` and `loadConfig`",
   "cli/init/secrets.ts readSecrets": "files, by `parseKeyFile` and `parseTokenFile`",
   "base/encoding/byte-reader.ts": "every row reads through it",
   "base/encoding/line-reader.ts":

@@ -1,5 +1,5 @@
 /**
- * The commands of docs/reference/installation.md and ops/kubernetes/README.md, in their order. hutch is the real one; what would change the machine or needs an engine (sudo, docker, kubectl), and
+ * The commands of docs/reference/installation.md and ops/kubernetes/README.md, in their order. hutch is the real one; what would change the machine or needs an engine (sudo, ssh, docker, kubectl), and
  * what has an end-to-end test of its own (bun, npm, npx, the executable), only notes how it was called.
  */
 // Needs real time.
@@ -22,7 +22,7 @@ const root = join(import.meta.dir, "..", "..");
 const KUBERNETES = pageText("ops/kubernetes/README.md");
 const page = pageText("docs/reference/installation.md") + KUBERNETES;
 const blocks = [...page.matchAll(/^```sh\n([^`]+)^```/gm)].map(([, block]) => block!.trim());
-const NOTED = ["sudo", "docker", "kubectl", "bun", "npm", "npx"];
+const NOTED = ["sudo", "ssh", "scp", "docker", "kubectl", "bun", "npm", "npx"];
 
 /** Calls in their order, each as one line. */
 let calls: readonly string[] = [];

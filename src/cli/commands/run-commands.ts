@@ -125,8 +125,8 @@ export const RUN_COMMANDS: Commands = {
       .command("init <DIR>")
       .summary("write the files for a secured cluster on several machines")
       .description(
-        "Writes a folder to install on each machine, and one with the operator's secrets. A later " +
-          "run updates the folders, and keeps all secrets and edits.",
+        "Writes a folder for each machine, one with the operator's secrets, and apply.sh, which installs " +
+          "the folders. A later run updates them, also from settings.toml, and keeps all secrets and edits.",
       )
       .option(
         "--machines <NAME=ADDRESS,...>",

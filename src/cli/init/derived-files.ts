@@ -7,16 +7,16 @@ import { shellWord } from "../../base/text/shell-word.ts";
 import type { Deployment } from "./deployment.ts";
 import type { Machine } from "./machines.ts";
 import { OPERATOR, type Secrets, tokenOptions } from "./secrets.ts";
-import { SIDECAR_UNIT, SYSTEMD_FILES } from "./systemd.generated.ts";
+import { APPLY_SCRIPT, SIDECAR_UNIT, SYSTEMD_FILES } from "./systemd.generated.ts";
 
 export const BACKUP_DIRECTORY = "/var/backups/hutch";
 export const BACKUP_FILE = "backup.env";
 export const SIDECAR_FILE: string = `${OPERATOR}/sidecar.env`;
+export const APPLY_FILE = "apply.sh";
+export const SETTINGS_FILE = "settings.toml";
 
-const OPTIONAL_SETTINGS = `# Removes a machine that stays down, and gives up the writes that only it holds.
-# Set it on all machines.
-#remove-dead-after = "1h"
-`;
+/** Values by the names that they have in `hutch.toml`. */
+export type Settings = Readonly<Record<string, unknown>>;
 
 /**
  * Returns the texts by their paths in the directory.
@@ -26,12 +26,16 @@ export function derivedFiles(
   deployment: Deployment,
   { shared, tokens }: Secrets,
   caPath: string,
+  forAll: Settings,
 ): Map<string, string> {
-  const { machines, founders, port } = deployment;
+  const { machines, founders, port, removed } = deployment;
   const files = new Map([[".gitignore", "# This directory holds secrets.\n*\n"]]);
   for (const [index, machine] of machines.entries()) {
-    const own = { "hutch.toml": configText(deployment, index), ...shared, ...SYSTEMD_FILES };
+    const config = configText({ ...ownSettings(deployment, index), ...forAll });
+    const own = { "hutch.toml": config, ...shared, ...SYSTEMD_FILES };
     for (const [name, text] of Object.entries(own)) files.set(`${machine.name}/${name}`, text);
+    // `install.sh` lets the folder take over the machine of one of these.
+    if (removed.length > 0) files.set(`${machine.name}/former-nodes`, `${removed.join("\n")}\n`);
   }
   const backupUrls = urlsOf(machines.slice(0, founders), port);
   files.set(`${machines[0]!.name}/${BACKUP_FILE}`, backupVariables(backupUrls, tokens.backup));
@@ -48,7 +52,14 @@ export function derivedFiles(
   }
   files.set(SIDECAR_FILE, sidecarVariables(urlsOf(machines, port), tokens.sidecar, caPath));
   files.set(`${OPERATOR}/hutch-sidecar@.service`, SIDECAR_UNIT);
+  files.set(`${OPERATOR}/machines`, machineTable(deployment));
+  files.set(APPLY_FILE, APPLY_SCRIPT);
   return files;
+}
+
+function machineTable({ machines, port }: Deployment): string {
+  const rows = machines.map((each) => `${each.name} ${each.host} ${urlsOf([each], port)}\n`);
+  return `# For ${APPLY_FILE}: the name, the host for ssh, and the URL of each machine.\n${rows.join("")}`;
 }
 
 function urlsOf(machines: readonly Machine[], port: number): string {
@@ -70,13 +81,14 @@ function seedsOf(deployment: Deployment, index: number): readonly Machine[] {
     : seeds.filter((seed) => seed !== machines[index]);
 }
 
-function configText(deployment: Deployment, index: number): string {
+/** The settings that follow from the deployment, for one of its machines. */
+export function ownSettings(deployment: Deployment, index: number): Settings {
   const { machines, port, peerPort, redisPort, partitions, hostNames, replaces } = deployment;
   const { name, host } = machines[index]!;
   const peerOf = (peer: string): string => formatAddress({ host: peer, port: peerPort });
   // Behind NAT the address belongs to no interface, so the node listens on all of them.
   const bound = isLoopback(host) ? host : isIPv6(host) ? "::" : "0.0.0.0";
-  const settings = {
+  return {
     "node-id": name,
     host: name,
     listen: formatAddress({ host: bound, port }),
@@ -95,10 +107,13 @@ function configText(deployment: Deployment, index: number): string {
     "peer-key": "key.pem",
     "peer-ca": "ca.pem",
   };
+}
+
+function configText(settings: Settings): string {
   const lines = Object.entries(settings).map(
     ([key, value]) => `${key} = ${JSON.stringify(value)}\n`,
   );
-  return lines.join("") + OPTIONAL_SETTINGS;
+  return `# Settings for all nodes belong in ${SETTINGS_FILE}, in the folder of \`hutch init\`.\n${lines.join("")}`;
 }
 
 function backupVariables(urls: string, token: string): string {
@@ -117,7 +132,7 @@ HUTCH_CA=/etc/hutch/ca.pem
 
 /** systemd and Docker read no `export`. */
 function sidecarVariables(urls: string, token: string, caPath: string): string {
-  const advice = `# Without a token, run these commands in this folder, and install the machines' folders:
+  const advice = `# Without a token, run these commands in this folder, and then ../${APPLY_FILE}:
 #   hutch token create ${tokenOptions("sidecar")} --file tokens.json --out sidecar.token
 #   hutch init ..
 `;

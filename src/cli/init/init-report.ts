@@ -1,13 +1,12 @@
 /** What `hutch init` prints: the state of the deployment, and the commands to run next. */
-import { isIPv6 } from "node:net";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { formatDurationMs } from "../../base/text/spellings.ts";
 import { isExecutable } from "../../bun/own-files.ts";
 import { DAY_MS, NODE_DAYS } from "../cluster/certificates.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import { asCalled, note, print } from "../console/terminal.ts";
 import type { Deployment } from "./deployment.ts";
-import { BACKUP_DIRECTORY } from "./derived-files.ts";
+import { APPLY_FILE, BACKUP_DIRECTORY, SETTINGS_FILE } from "./derived-files.ts";
 import { PARTITIONS_PER_NODE } from "./init-options.ts";
 import { dayOf, type Issuer } from "./issuer.ts";
 import type { Machine } from "./machines.ts";
@@ -70,6 +69,7 @@ function printSummary({ directory, before, after, issuer, expiresAtMs }: InitOut
     print(`backups       moved to ${backupMachine}, once its folder is installed`);
   else if (before.pointsEveryMs !== after.pointsEveryMs)
     print(`backups       ${scheduleText(after)}, once the folder of ${backupMachine} is installed`);
+  print(`settings      ${join(directory, SETTINGS_FILE)}, for all nodes`);
   print(`secrets       ${join(directory, OPERATOR)}; keep it private, and keep a copy`);
 }
 
@@ -107,29 +107,20 @@ function noteRevoked(directory: string, { id, hasSuccessor }: RevokedToken): voi
   note(`  ${program()} token create ${tokenOptions(id)} --file ${all} --out ${own}`);
 }
 
-/** New machines come first, because a change that restarts another one needs all replicas. */
 function printInstallation(outcome: InitOutcome, due: readonly Machine[]): void {
   const { directory, before, foundsAgain } = outcome;
   const isNew = ({ name }: Machine): boolean =>
     foundsAgain || before?.written[`${name}/hutch.toml`] === undefined;
   const executable = isExecutable ? ownPath() : "dist/hutch";
-  const copied = shellWord(`./${basename(executable)}`);
   // An installed package has no build scripts, so the advice says where to run this one.
   if (!isExecutable && due.some(isNew))
     print(
       "The machines need the single executable. Clone hutch's repository, and run " +
         "`bun run build:executable` there to get dist/hutch.",
     );
-  print("Install on each machine:");
-  for (const machine of [...due.filter(isNew), ...due.filter((machine) => !isNew(machine))]) {
-    const { name, host } = machine;
-    const [source, argument] = isNew(machine)
-      ? [` ${shellWord(executable)}`, ` ${copied}`]
-      : ["", ""];
-    const target = shellWord(`root@${isIPv6(host) ? `[${host}]` : host}:`);
-    print(`  scp -r ${shellWord(join(directory, name))}${source} ${target}`);
-    print(`  ssh root@${host} sh ${name}/install.sh${argument}`);
-  }
+  const script = shellWord(`${directory.replace(/\/+$/, "")}/${APPLY_FILE}`);
+  print(`Install the files of ${due.map(({ name }) => name).join(", ")}:`);
+  print(`  ${script}${due.some(isNew) ? ` ${shellWord(executable)}` : ""}`);
 }
 
 /** `hutch init` contacts no node, so the cluster still has to be told. A replacement tells it by joining. */

@@ -1,17 +1,19 @@
 /**
  * `hutch init`: writes the files that run a secured cluster on several machines.
  *
+ *   DIR/settings.toml       the operator's settings for all nodes
+ *   DIR/apply.sh            installs the machines' folders
  *   DIR/operator/           cluster.json, the authority, the cluster key, the tokens and their variables
  *   DIR/operator/removed/   the folders of former machines
  *   DIR/NAME/               the machine's key and certificate, and the files derived from operator/
  *
- * Invariants: all options and certificates are checked before anything is written. An original secret
+ * Invariants: all options, settings and certificates are checked before anything is written. An original secret
  * is never replaced (`secrets.ts`). A derived file is replaced only while it is as this command last
  * wrote it, so edits survive. In `backup.env` and `sidecar.env`, which are meant to be edited, the
  * addresses and the token are kept current. Running the command again completes an interrupted run.
  */
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isDesktopFile } from "../../base/machine/desktop-files.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -20,7 +22,14 @@ import type { Options } from "../console/option-values.ts";
 import { note } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
 import { type Deployment, readDeployment, writeDeployment } from "./deployment.ts";
-import { BACKUP_FILE, derivedFiles, SIDECAR_FILE, withCurrentAccess } from "./derived-files.ts";
+import {
+  APPLY_FILE,
+  BACKUP_FILE,
+  derivedFiles,
+  SETTINGS_FILE,
+  SIDECAR_FILE,
+  withCurrentAccess,
+} from "./derived-files.ts";
 import { changedDeployment, newDeployment } from "./init-options.ts";
 import { printOutcome } from "./init-report.ts";
 import { noteDroppedNames } from "./issuer.ts";
@@ -32,7 +41,9 @@ import {
   readSecrets,
   UNFINISHED,
 } from "./secrets.ts";
+import { createSettingsFile, readSharedSettings } from "./shared-settings.ts";
 
+const SCRIPT_MODE = 0o700;
 /** These options change an existing cluster. */
 const LATER_OPTIONS = ["add", "remove", "replace", "foundAgain", "renew", "renewAuthority"];
 
@@ -46,6 +57,7 @@ export function init(directory: string, options: Options): void {
   for (const { name } of after.machines)
     if (!before?.machines.some((known) => known.name === name))
       refuseFilled(join(directory, name), "choose another name for the machine");
+  const settings = readSharedSettings(directory, after);
   const hasNewAuthority = options["renewAuthority"] === true;
   const isRenewal = hasNewAuthority || options["renew"] === true;
   const secrets = readSecrets(directory, nowMs, hasNewAuthority);
@@ -69,8 +81,11 @@ export function init(directory: string, options: Options): void {
       changed.add(name);
     }
   }
-  const files = derivedFiles(after, secrets, caPath);
+  createSettingsFile(directory);
+  const files = derivedFiles(after, secrets, caPath, settings);
   const written = writeDerived(directory, files, after.written, changed);
+  const script = join(directory, APPLY_FILE);
+  withReason("bad-config", `Cannot write "${script}"`, () => chmodSync(script, SCRIPT_MODE));
   for (const name of after.removed) retireMachine(directory, name, after, files);
   writeDeployment(path, { ...after, certifiedNames: hostNames, written });
   const expiresAtMs = Math.min(...certificates.map((certificate) => certificate.expiresAtMs));
@@ -125,7 +140,10 @@ function writeDerived(
         digestOf(text) === before[name]
           ? ""
           : `, and lacks ${lacking(found, text, name)}; move it away, run this command again, ` +
-            "and repeat your edits in the new file";
+            "and repeat your edits in the new file" +
+            (name.endsWith("/hutch.toml")
+              ? `, or in ${SETTINGS_FILE} if they are for all nodes`
+              : "");
       note(`hutch: ${path} was edited and is kept${lacks}`);
       if (before[name] !== undefined) written[name] = before[name];
       continue;

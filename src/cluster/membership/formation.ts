@@ -86,7 +86,7 @@ export const SEEDS_ASKED_MAX = 8;
 /** After a removal, `hutch init` makes no machine its own seed. */
 const FOUND_AGAIN =
   ". If these are machines of `hutch init` and all have lost their disks, run `hutch init DIR --found-again`, and " +
-  "install its folders. That begins an empty cluster, so use it only for that loss";
+  "then `DIR/apply.sh`. That begins an empty cluster, so use it only for that loss";
 
 export class Formation {
   private readonly config: NodeConfig;

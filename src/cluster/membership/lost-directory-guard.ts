@@ -18,6 +18,7 @@ import { knockAnonymously } from "../peers/peer-knock.ts";
 import { VERSIONS } from "../peers/peer-protocol.ts";
 import { hasCluster } from "../peers/peer-refusal.ts";
 import { askToJoin } from "./join-messages.ts";
+import { initAdvice } from "./layout/replacement-advice.ts";
 
 type NodeParts = NodeWith<"identity" | "config" | "clock" | "logger" | "events" | "view">;
 
@@ -99,8 +100,8 @@ export class LostDirectoryGuard {
       `Cannot go on as a cluster of one: the node at ${seed} is of another cluster, which has a ` +
         `member "${name}" at ${peerAddress}. Start this node with that member's data directory; ` +
         "is its volume mounted? If that is lost for good, move this directory away, and start " +
-        `the node with \`--seeds ${seed} --replace ${name}\`. Writes since this directory was ` +
-        "made are only in it",
+        `the node with \`--seeds ${seed} --replace ${name}\`; ${initAdvice(name)}. ` +
+        "Writes since this directory was made are only in it",
     );
   }
 }

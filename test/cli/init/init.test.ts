@@ -149,7 +149,10 @@ test("secrets are private, are not printed, and go only where they are needed", 
   const printed = run({ machines });
   const all = files();
   for (const path of Object.keys(all).filter((path) => path !== "operator/ca.pem"))
-    expect([path, fs.statSync(at(path)).mode & 0o777]).toEqual([path, 0o600]);
+    expect([path, fs.statSync(at(path)).mode & 0o777]).toEqual([
+      path,
+      path === "apply.sh" ? 0o700 : 0o600,
+    ]);
   const holders = (path: string): string[] =>
     Object.keys(all).filter((other) => other !== path && all[other]!.includes(all[path]!.trim()));
   expect(holders("operator/ca-key.pem")).toEqual([]);
@@ -164,7 +167,7 @@ test("later runs change only what they are about", () => {
   expect(changedBy({ machines })).toEqual([]);
   expect(changedBy({ renew: true })).toEqual(["a/cert.pem", "b/cert.pem", "c/cert.pem"]);
   expect(changedBy({ add: "d=10.0.0.4" })).toEqual(
-    ["app.env", "cluster.json", "metrics.env", "operator.env", "sidecar.env"].map(
+    ["app.env", "cluster.json", "machines", "metrics.env", "operator.env", "sidecar.env"].map(
       (name) => `operator/${name}`,
     ),
   );
@@ -309,7 +312,7 @@ test("a replacement takes the lost machine's place, and the backup moves with it
   run({ machines });
   edit("a/backup.env", "BACKUP_PLACE=/var/backups/hutch", "BACKUP_PLACE=s3://mine/hutch");
   const replace = { replace: "a", add: "e=10.0.0.1" };
-  expect(run(replace)).toMatch(/moved to b[^]*e\/install.sh[^]*b\/install.sh/);
+  expect(run(replace)).toMatch(/moved to b[^]*files of b, c, e:\n.*apply.sh' dist\/hutch\n/);
   expect([configOf("e").replace, configOf("b").replace]).toEqual(["a", ""]);
   expect(files()["b/backup.env"]).toContain("BACKUP_PLACE=s3://mine/hutch\n");
   expect(files()["b/backup.env"]).toContain("HUTCH_URL=https://10.0.0.2:7001,");
@@ -382,7 +385,7 @@ test("in a folder without a sidecar's token, the settings say how to add one", (
   expect(sidecarEntries()).toEqual([]);
   expect(files()["operator/sidecar.env"]).toMatch(/--bucket none[^]*^HUTCH_TOKEN=$/m);
   createToken({ id: "sidecar", role: "read", bucket: "none", file, out });
-  expect(run({})).toContain("sh b/install.sh");
+  expect(run({})).toMatch(/files of a, b, c:\n.*apply.sh'\n/);
   expect(sidecarEntries()).toEqual(CONFINED);
   expect(files()["operator/sidecar.env"]).toContain(files()["operator/sidecar.token"]);
 });
@@ -402,7 +405,7 @@ test("--found-again makes the machines founders, until the next removal", () => 
 
 test("a sole founder gets the later machines as seeds, also one that a removal has left", () => {
   run({ machines: "a=10.0.0.1" });
-  expect(run({ add: "b=10.0.0.2" })).toMatch(/b\/install.sh[^]*a\/install.sh/);
+  expect(run({ add: "b=10.0.0.2" })).toContain("files of a, b:");
   expect(["a", "b"].map(seedsOf)).toEqual([["10.0.0.1", "10.0.0.2"], ["10.0.0.1"]]);
   run({ remove: "a" });
   run({ add: "c=10.0.0.3" });
@@ -419,6 +422,7 @@ test("after a removal no machine is its own seed, so none can found a second clu
     ["10.0.0.2", "10.0.0.3"],
   ]);
   expect(files()["operator/app.env"]).not.toContain("10.0.0.1");
+  expect(files()["d/former-nodes"]).toBe("a\n");
   expect(changedBy({ add: "e=10.0.0.5" }).filter((path) => !path.startsWith("operator/"))).toEqual(
     [],
   );
@@ -517,6 +521,37 @@ test("cluster.json of a later version is refused", () => {
 test("automatic removal is off until its line is uncommented", () => {
   run({ machines: "a=10.0.0.1,b=10.0.0.2,c=10.0.0.3" });
   expect(configOf("a").removeDeadAfterMs).toBe(0);
-  fs.writeFileSync(at("a/hutch.toml"), files()["a/hutch.toml"]!.replace("#remove-", "remove-"));
+  edit("settings.toml", "#remove-", "remove-");
+  run({});
   expect(configOf("a").removeDeadAfterMs).toBe(3_600_000);
+});
+
+test("the settings for all nodes reach a replacement, and an edited copy is told what it lacks", () => {
+  run({ machines });
+  fs.appendFileSync(at("c/hutch.toml"), 'rack = "r2"\n');
+  const text = 'slow-request = "2s" # why\nhttp2 = true\nredis-buckets = [\n"x",\n"y"]';
+  fs.writeFileSync(at("settings.toml"), text);
+  expect(run({})).toMatch(/c\/hutch.toml was edited.*slow-request = "2s".*or in settings.toml/);
+  run({ replace: "a", add: "e=10.0.0.5" });
+  for (const name of ["b", "e"])
+    expect(configOf(name)).toMatchObject({ slowRequestMs: 2000, http2: true });
+  expect(seedsOf("b")).toEqual(["10.0.0.3", "10.0.0.5"]);
+  expect([configOf("c").rack, files()["settings.toml"]]).toEqual(["r2", text]);
+  expect(files()["operator/machines"]).toEndWith("\ne 10.0.0.5 https://10.0.0.5:7001\n");
+});
+
+test.each([
+  ['slow-requests = "2s"', "did you mean slow-request?"],
+  ['slow-request = "soon"', "settings.toml: slow-request"],
+  ['request-timeout = "5m"', "request-timeout-max"],
+  ["slow-request = 2s", "line 1"],
+  ['seeds = ["10.0.0.1:7101"]', "`hutch init` sets it"],
+  ["redis-port = 6379", "pass --redis-port"],
+  ['data-dir = "/data"', "mount the disk"],
+])("the setting %s for all nodes is refused, and nothing changes", (line, words) => {
+  run({ machines });
+  fs.writeFileSync(at("settings.toml"), line);
+  const before = files();
+  expect(() => run({ add: "d=10.0.0.4" })).toThrow(words);
+  expect(files()).toEqual(before);
 });

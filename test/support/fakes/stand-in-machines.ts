@@ -12,12 +12,15 @@ import { hutchInShell } from "../../harness/program.ts";
 
 const BELOW_ROOT = String.raw`sed -E "s#(^|[ =])/(etc/hutch|var/lib|var/backups|usr/local/bin)#\1$DESTDIR/\2#g"`;
 
-const SCP = String.raw`shift
-for target; do :; done
-host=$(echo "$target" | sed 's/^root@//; s/:$//')
-while [ $# -gt 1 ]; do cp -r "$1" "$MACHINES/$host/root/"; shift; done`;
+const SKIP_OPTIONS = `while :; do case $1 in -o) shift 2 ;; -*) shift ;; *) break ;; esac; done`;
 
-const SSH = String.raw`export DESTDIR="$MACHINES/$(echo "$1" | sed 's/^root@//')"
+const SCP = String.raw`${SKIP_OPTIONS}
+for target; do :; done
+place=$(echo "$target" | sed 's/^root@//; s#:#/root/#')
+while [ $# -gt 1 ]; do cp -r "$1" "$MACHINES/$place"; shift; done`;
+
+const SSH = String.raw`${SKIP_OPTIONS}
+export DESTDIR="$MACHINES/$(echo "$1" | sed 's/^root@//')"
 shift
 cd "$DESTDIR/root"
 exec $(cat "$DESTDIR/enter") env -i DESTDIR="$DESTDIR" HOME="$PWD" PATH="$DESTDIR/usr/local/bin:$PATH" \
@@ -43,10 +46,10 @@ show) cat "$DESTDIR/pid" ;;
 enable | disable) [ -e "$file" ] || [ -e "$DESTDIR/etc/systemd/system/$unit" ] ;;
 is-active) [ -e "$DESTDIR/pid" ] && grep -qs '^State:.[^Z]' "/proc/$(cat "$DESTDIR/pid")/status" ;;
 reload) mark; MAINPID=$(cat "$DESTDIR/pid"); eval "$(field ExecReload | sed 's#^/bin/##')" ;;
-restart)
+restart | stop)
   kill "$(cat "$DESTDIR/pid")"
   while grep -qs '^State:.[^Z]' "/proc/$(cat "$DESTDIR/pid")/status"; do sleep 0.05; done
-  systemctl start "$unit" ;;
+  [ "$1" = stop ] || systemctl start "$unit" ;;
 start)
   mark
   if [ "$(field Type)" = oneshot ]; then

@@ -22,7 +22,7 @@ import { type Join, JoinAdmission } from "./join-admission.ts";
 import type { LayoutManager } from "./layout-manager.ts";
 import { aggregatorOf } from "./layout-spread.ts";
 import { expectNoNamesakes, membersCalled, selectorOf } from "./namesakes.ts";
-import { PARTITION_WARNING, isMajorityUp } from "./replacement-advice.ts";
+import { PARTITION_WARNING, initAdvice, isMajorityUp } from "./replacement-advice.ts";
 import {
   type Message,
   type ValueOf,
@@ -334,6 +334,7 @@ export function nameTaken(
     "duplicate-node-id",
     `Cannot let the node in: another one is called "${name}". If this node is that member, start it with its ` +
       `own data directory; is its volume mounted? If that is lost for good, start it with \`--replace ${name}\`; ` +
+      `${initAdvice(name)}; ` +
       `where one node cannot be given a flag, as in a StatefulSet, ${warning}run \`hutch remove ${name} --force\` ` +
       "and start this node again. If this is a new node, give it a name of its own with --node-id NAME",
   );
@@ -352,7 +353,8 @@ function namesakeAdvice(
     );
   return isStale
     ? `no member is called "${replaces}"; if this node is "${name}" and has lost its data, start it with ` +
-        `\`--replace ${name}\`; otherwise give it a name of its own with --node-id NAME, and correct --replace`
+        `\`--replace ${name}\` (${initAdvice(name)}); ` +
+        `otherwise give it a name of its own with --node-id NAME, and correct --replace`
     : `give this one a name of its own with --node-id ${replaces || "NAME"}`;
 }
 

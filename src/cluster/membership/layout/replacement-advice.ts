@@ -30,16 +30,24 @@ export function lossAdvice(view: ClusterView, lost: NodeId, n: number): string {
   );
 }
 
-/** A clause for an error or a finding. A node cannot tell whether `hutch init` made it, so both ways are named. */
+/** A node cannot tell whether `hutch init` made it, so each advice for a lost member has this clause too. */
+export function initAdvice(name: string, option: "replace" | "remove" = "replace"): string {
+  return (
+    `if \`hutch init\` made the cluster, run \`hutch init DIR --${option} ${name} --add NEW-NAME=ADDRESS\` ` +
+    "and `DIR/apply.sh EXECUTABLE` instead, where ADDRESS may be the old one"
+  );
+}
+
+/** A clause for an error or a finding, with the one way of each kind of set-up. */
 export function replacementAdvice(view: ClusterView, lost: NodeId): string {
   const selector = selectorOf(view, lost);
   // The files of `hutch init` have the name under which the node joined.
   const joinedAs = view.planned.get(lost)?.name ?? selector;
   const start = (replace?: string): string =>
     `run \`${serveCommand(view, lost, replace)}\` with an empty data directory and the other settings of ` +
-    `${selector} (on another machine, with its own --listen and --peer); if \`hutch init\` made the cluster, ` +
-    `run \`hutch init DIR --${replace === undefined ? "remove" : "replace"} ${joinedAs} --add NEW-NAME=ADDRESS\` ` +
-    "instead, and install the folders that it names";
+    `${selector} (on another machine, with its own --listen and --peer); ` +
+    `${initAdvice(joinedAs, replace === undefined ? "remove" : "replace")}; ` +
+    'on Kubernetes, follow "A lost volume" in ops/kubernetes/README.md';
   if (isMajorityUp(view)) return start(selector);
   // A removal does not finish while a further member is down.
   const removal =

@@ -60,7 +60,9 @@ test("the finding and the refusals for a dead node have the whole command", () =
     `--rack ${self.zone.rack} --host ${self.zone.host} --seeds ${cluster.peerAddress(0)},${cluster.peerAddress(1)} --replace`;
   const findings = cluster.request(0, "/v1/cluster/findings").text;
   expect(findings).toContain(advice);
-  expect(findings).toContain("hutch init DIR --replace n3 --add NEW-NAME=ADDRESS");
+  expect(findings).toContain(
+    "hutch init DIR --replace n3 --add NEW-NAME=ADDRESS` and `DIR/apply.sh",
+  );
   const refusal = (action: string, body: object) =>
     sendJson(cluster, "POST", `/v1/cluster/nodes/n3/${action}`, body).text;
   expect(refusal("remove", {})).toContain(`${advice} n3`);
