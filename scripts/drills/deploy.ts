@@ -18,7 +18,7 @@ import { Site, whyNoSite } from "./deploy/site.ts";
 import { cannotRun, ROOT, run } from "./programs.ts";
 
 const RELEASE = "04587a6";
-const PACKAGES = ["systemd", "systemd-sysv", "dbus", "openssh-server"];
+const PACKAGES = ["systemd", "systemd-sysv", "dbus", "openssh-server", "sudo"];
 const LOGS = join(ROOT, "build", "drill-deploy");
 const LIVES = { life: wholeLife, upgrade } as const;
 type LifeName = keyof typeof LIVES;
@@ -45,7 +45,7 @@ async function buildRelease(folder: string, outfile: string): Promise<void> {
 
 async function drill(names: readonly LifeName[], folder: string): Promise<void> {
   const executables: Executables = { current: join(folder, "new"), released: join(folder, "old") };
-  const root = await debianRoot("systemd-root", PACKAGES);
+  const root = await debianRoot("systemd-sudo-root", PACKAGES);
   console.log("preparation");
   await step("build the executables", async () => {
     await buildExecutable({ outfile: executables.current });

@@ -137,6 +137,7 @@ export const PREREQUISITES = {
     files: ["/usr/aarch64-linux-gnu/lib/libc.so.6"],
   },
   musl: { sources: [debian("musl")], files: ["/lib/ld-musl-x86_64.so.1"] },
+  prometheus: { sources: [unpacked("prometheus")], trial: ["--version"] },
   "qemu-aarch64": { sources: [debian("qemu-user")] },
   runc: { sources: [debian("runc")] },
   ssh: { sources: [debian("openssh-client")] },

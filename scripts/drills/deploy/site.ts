@@ -23,7 +23,7 @@ import { EXCUSES } from "../../../test/harness/excuses.ts";
 export async function whyNoSite(): Promise<string | undefined> {
   const why = await whyNoRoutedNamespaces();
   if (why !== undefined) return why;
-  const missing = lacking("debootstrap", "systemd-nspawn", "ssh", "node");
+  const missing = lacking("debootstrap", "systemd-nspawn", "ssh", "node", "prometheus", "promtool");
   if (missing !== undefined) return missing;
   return cgroupHierarchy() === undefined ? EXCUSES.cgroups : undefined;
 }
