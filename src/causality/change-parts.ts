@@ -215,9 +215,11 @@ class Draft {
 
   /** A key is either a single counter or set, or a map of fields, and each field has one type. */
   #expectKind(field: string, type: Part["type"]): void {
-    const found = this.#fields.get(field)?.type;
-    if (found !== undefined && found !== type)
-      throw wrongType(`${nameOf(field)} is ${KINDS[found]}, not ${KINDS[type]}`);
+    const found = this.#fields.get(field);
+    if (found !== undefined && found.type !== type)
+      throw wrongType(
+        `${nameOf(field)} is ${KINDS[found.type]}, not ${KINDS[type]}; ${wayOut(field, found)}`,
+      );
     const isWhole = field === WHOLE_KEY;
     if (this.#isWhole === !isWhole) throw wrongType(isWhole ? HAS_FIELDS : HAS_NO_FIELDS);
   }
@@ -392,6 +394,15 @@ const HAS_REPEATS =
   'is a list with repeats, which a set cannot keep; write the whole list with "replace"';
 
 const KINDS = { count: "a count", member: "a set", latest: "a field with one value" } as const;
+
+/** The advice for a change that needs another type than `found` has. */
+function wayOut(field: string, found: Field): string {
+  if (found.slots.values().some(({ fresh }) => fresh !== undefined))
+    return "this change uses it as both, so leave one operation out";
+  const step =
+    field === WHOLE_KEY ? "delete the key first" : `add "delete":[${nameOf(field)}] to this change`;
+  return `to drop its value and start again, ${step}`;
+}
 
 function nameOf(field: string): string {
   return field === WHOLE_KEY ? "it" : JSON.stringify(field);

@@ -74,3 +74,28 @@ test("a batch takes changes", async () => {
     { kind: "failed", key: "a", error: { code: "wrong-type" } },
   ]);
 });
+
+test.each([
+  [{ set: { visits: 0 } }, { increment: { visits: 1 } }, { visits: 1 }],
+  [{ set: { tags: [] } }, { add: { tags: ["new"] } }, { tags: ["new"] }],
+  [{ increment: { 'a "b"': 1 } }, { set: { 'a "b"': "x" } }, { 'a "b"': "x" }],
+  [{ add: { tags: ["a", "b"] } }, { increment: { tags: 2 } }, { tags: 2 }],
+])("after %j, the refusal of %j names a change that works", async (first, second, value) => {
+  const [typed, key] = [client.bucket("typed"), JSON.stringify(first)];
+  await typed.patch(key, first);
+  const { code, message } = await typed.patch(key, second).catch((error) => error);
+  expect(code).toBe("wrong-type");
+  const [, advice] = /drop its value.* add (.*) to this change/.exec(message)!;
+  expect(await typed.patch(key, { ...second, ...JSON.parse(`{${advice}}`) })).toEqual(value);
+});
+
+test("a refusal does not advise `delete` as an operation where that would not help", async () => {
+  const typed = client.bucket("typed");
+  await expect(typed.patch("both", { set: { a: 0 }, increment: { a: 1 } })).rejects.toThrow(
+    "leave one operation out",
+  );
+  await typed.patch("whole", { increment: 1 });
+  await expect(typed.patch("whole", { add: ["a"] })).rejects.toThrow("delete the key first");
+  await typed.delete("whole");
+  expect(await typed.patch("whole", { add: ["a"] })).toEqual(["a"]);
+});
