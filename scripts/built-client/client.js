@@ -280,7 +280,7 @@ var OF_METHODS = {
   patch: [...CHANGE, "ttl", "expiresAt"],
   update: [...READ, ...VALUE, "context", "idempotencyKey", "replaceCrdt"],
   lease: [...CALL, "ttl", "wait"],
-  list: LIST,
+  list: [...LIST, "values"],
   keys: LIST,
   entries: LIST,
   watch: ["signal", "prefix", "since", "onReady", "onMarker"],
@@ -3054,7 +3054,14 @@ class Bucket {
     return Lease.take(target, this.#calls.platform, key, this.#callOptions(options, "lease"));
   }
   async list(options = {}) {
-    return listedPage(await this.#page(this.#rangeOptions(options, "list"), false, false));
+    options = this.#rangeOptions(options, "list");
+    const page = await this.#page(options, !!options.values, false);
+    if (!options.values)
+      return listedPage(page);
+    const keys = [];
+    for await (const listed of this.#entries([page]))
+      keys.push(listed);
+    return { ...listedPage(page), keys };
   }
   keys(options = {}) {
     return this.#keys(this.#rangeOptions(options, "keys"));
@@ -3065,10 +3072,10 @@ class Bucket {
         yield key;
   }
   entries(options = {}) {
-    return this.#entries(this.#rangeOptions(options, "entries"));
+    return this.#entries(this.#pages(this.#rangeOptions(options, "entries"), true));
   }
-  async* #entries(options) {
-    for await (const page of this.#pages(options, true)) {
+  async* #entries(pages) {
+    for await (const page of pages) {
       const { keys } = listedPage(page);
       for (const [index, listed] of keys.entries()) {
         const entry = await entryIn(page.keys[index], listed.key, this.#codecOf(listed.key));
@@ -4790,7 +4797,10 @@ class DeclaredBucket {
     this.#options = takeOptions(options);
     if (!isObject(declared))
       throw this.#refusal("want an object of properties");
-    this.#declared = JSON.parse(JSON.stringify(declared));
+    const copy = JSON.parse(JSON.stringify(declared));
+    if (/string|number/.test(typeof copy.cache))
+      copy.cache = { bytesMax: copy.cache };
+    this.#declared = copy;
   }
   async settle(isSetting) {
     const { platform } = this.#calls;
@@ -4847,7 +4857,7 @@ class DeclaredBucket {
       expiryEvents: false,
       ...actual
     });
-    const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
+    const isResized = names.includes("cache") && actual["cache"] && isObject(this.#declared["cache"]);
     this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
     return names.length > 0;
   }
@@ -5205,6 +5215,11 @@ class Transport {
       pool.stalled(node, nowMs, nowMs);
     if (!tried.includes(node))
       tried.push(node);
+    if (error.code === "too-old" && running.request.path.startsWith("/v1/watch")) {
+      running.tooOld = error;
+      if (pool.nodes.some((other) => other.isGiven && !tried.includes(other)))
+        return 0;
+    }
     if (failure.kind === "away")
       this.#noteOutage(running, node, error);
     const isBehindJobs = failure.kind === "overloaded" && call.kind === "job" && !running.isChosen;
@@ -5227,7 +5242,7 @@ class Transport {
     const isLimited = error.status === 429;
     const isAllowed = (isLimited ? call.tenant?.takeLimitedRetry(error.retryAfterMs) : undefined) ?? (next?.countsAs !== "budgeted-retry" || this.#budget.take(nowMs));
     if (!next || !isAllowed)
-      throw finalError(running, error);
+      throw running.tooOld ?? finalError(running, error);
     running.failedCount++;
     if (next.countsAs === "overload")
       running.overloadCount++;

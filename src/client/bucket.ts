@@ -61,11 +61,11 @@ import type {
   Download,
   DownloadOptions,
   Entry,
-  FailedEntry,
   GetOrSetOptions,
   TouchOptions,
   AddOptions,
   ListOptions,
+  ListedEntry,
   ListedKey,
   ListedPage,
   PageOptions,
@@ -510,9 +510,16 @@ export class Bucket<Value, Input = Value> {
     return Lease.take(target, this.#calls.platform, key, this.#callOptions(options, "lease"));
   }
 
-  /** One page of keys in byte order. */
-  async list(options: PageOptions = {}): Promise<ListedPage> {
-    return listedPage(await this.#page(this.#rangeOptions(options, "list"), false, false));
+  /** One page of keys in byte order. With `values`, each key has its `entry`, as in `entries`. */
+  async list(
+    options: PageOptions = {},
+  ): Promise<ListedPage<ListedKey & Partial<ListedEntry<Value>>>> {
+    options = this.#rangeOptions(options, "list");
+    const page = await this.#page(options, !!options.values, false);
+    if (!options.values) return listedPage(page);
+    const keys: ListedEntry<Value>[] = [];
+    for await (const listed of this.#entries([page])) keys.push(listed);
+    return { ...listedPage(page), keys };
   }
 
   /** All keys in byte order. A key that is not UTF-8 comes as base64url: `entries` and `list` tell which those are. */
@@ -529,16 +536,14 @@ export class Bucket<Value, Input = Value> {
    * All keys in byte order with their values. Siblings come as such, and a value that cannot be read as `{ kind:
    * "failed", error }`.
    */
-  entries(
-    options: ListOptions = {},
-  ): AsyncGenerator<ListedKey & { readonly entry: Entry<Value> | FailedEntry }, void, undefined> {
-    return this.#entries(this.#rangeOptions(options, "entries"));
+  entries(options: ListOptions = {}): AsyncGenerator<ListedEntry<Value>, void, undefined> {
+    return this.#entries(this.#pages(this.#rangeOptions(options, "entries"), true));
   }
 
   async *#entries(
-    options: ListOptions,
-  ): AsyncGenerator<ListedKey & { readonly entry: Entry<Value> | FailedEntry }, void, undefined> {
-    for await (const page of this.#pages(options, true)) {
+    pages: AsyncIterable<PageJson> | Iterable<PageJson>,
+  ): AsyncGenerator<ListedEntry<Value>, void, undefined> {
+    for await (const page of pages) {
       const { keys } = listedPage(page);
       for (const [index, listed] of keys.entries()) {
         const entry = await entryIn(page.keys[index]!, listed.key, this.#codecOf(listed.key));

@@ -85,7 +85,7 @@ export type Reading =
       readonly siblings: readonly SiblingAnswer[];
     };
 
-export interface ListOptions extends Omit<PageOptions, "prefix" | "timeoutMs"> {
+export interface ListOptions extends Omit<PageOptions, "prefix" | "timeoutMs" | "values"> {
   readonly prefix?: string | Uint8Array | undefined;
   readonly withValues?: boolean | undefined;
 }

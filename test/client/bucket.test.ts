@@ -29,6 +29,38 @@ const thrownBy = async (work: Promise<unknown>): Promise<unknown> =>
     (thrown: unknown) => thrown,
   );
 
+describe("a page", () => {
+  test.each([false, true])(
+    "has values and a cursor in one request; reverse: %p",
+    async (isReverse) => {
+      const links = clientOf().bucket<number>("paged");
+      const all = Array.from({ length: 25 }, (_, index) => 100 + index);
+      await Promise.all(all.map((value) => links.put(`${value}`, value)));
+      const [shown, before] = [[] as unknown[], node.lines.length];
+      let cursor = "";
+      do {
+        const page = await links.list({ start: "102", limit: 10, values: true, cursor, isReverse });
+        shown.push(...page.keys.map(({ entry }) => entry?.value));
+        cursor = page.cursor;
+      } while (cursor !== "");
+      expect(shown).toEqual(isReverse ? all.slice(2).reverse() : all.slice(2));
+      expect(node.lines.slice(before)).toEqual(Array(3).fill("GET /v1/kv/paged"));
+      expect((await links.list({ limit: 1 })).keys[0]).not.toHaveProperty("entry");
+    },
+  );
+
+  test("with values has siblings, failed values and prefixes too", async () => {
+    await makeSiblingBucket(node.send, "mixed");
+    for (const value of [1, 2]) await clientOf().bucket("mixed").put("a", value);
+    await clientOf().bucket("mixed", { codec: text() }).put("b", "no JSON");
+    const mixed = clientOf().bucket("mixed");
+    await Promise.all([mixed.put("c", 3), mixed.put("d/1", 4)]);
+    const { keys, prefixes } = await mixed.list({ values: true, delimiter: "/" });
+    expect(keys.map(({ entry }) => entry?.kind)).toEqual(["siblings", "failed", "value"]);
+    expect(prefixes).toEqual(["d/"]);
+  });
+});
+
 describe("one key", () => {
   test("put, get, has, delete", async () => {
     const carts = clientOf().bucket<{ items: string[] }>("cart");

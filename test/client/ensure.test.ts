@@ -101,6 +101,18 @@ describe("on three nodes", () => {
     });
   });
 
+  test("a size alone declares a cache, and the refusal of any other value shows the right form", async () => {
+    expect(await admin.ensure({ short: { cache: "16MiB" } })).toEqual(["short"]);
+    expect(await admin.json("/v1/buckets/short")).toMatchObject({ cache: { bytesMax: 2 ** 24 } });
+    for (const cache of ["16MiB", 2 ** 24, { bytesMax: "16MiB" }])
+      expect(await app.ensure({ short: { cache } })).toEqual([]);
+    expect((await errorOf(admin.ensure({ short: { cache: "8MiB" } }))).message).toMatch(
+      /empties the cache.*hutch buckets set short --cache 8MiB$/,
+    );
+    const { message } = await errorOf(admin.ensure({ short: { cache: true as never } }));
+    expect(message).toEndWith('"cache": want an object');
+  });
+
   test("a token that may not set properties gets a command that does", async () => {
     const buckets = {
       hits: { cache: { bytesMax: 65_536, policy: "fifo" }, ttl: "1h", siblingsMax: 7 },

@@ -76,7 +76,9 @@ class DeclaredBucket {
     this.#calls = calls;
     this.#options = takeOptions(options);
     if (!isObject(declared)) throw this.#refusal("want an object of properties");
-    this.#declared = JSON.parse(JSON.stringify(declared));
+    const copy = JSON.parse(JSON.stringify(declared));
+    if (/string|number/.test(typeof copy.cache)) copy.cache = { bytesMax: copy.cache };
+    this.#declared = copy;
   }
 
   /** Returns whether the bucket differs from its declaration, and sets the properties if `isSetting`. */
@@ -135,7 +137,8 @@ class DeclaredBucket {
       expiryEvents: false,
       ...actual,
     });
-    const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
+    const isResized =
+      names.includes("cache") && actual["cache"] && isObject(this.#declared["cache"]);
     this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
     return names.length > 0;
   }

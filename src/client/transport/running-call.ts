@@ -140,6 +140,8 @@ export interface Running extends FailureCounts {
   remedy: string;
   /** The end of a message that names the last failure other than a timeout; "" if there was none. */
   refusal: string;
+  /** A node has refused the marker of this watch. */
+  tooOld?: RequestError;
 }
 
 export function notSentError(running: Running, node: PoolNode | undefined): RequestError {

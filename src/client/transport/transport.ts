@@ -22,6 +22,8 @@
  * - A new call of a tenant waits for the `Retry-After` of its last HTTP 429, which spares the nodes its refusal.
  * - If one attempt of a write has an unknown outcome, the error says so, regardless of later
  *   attempts.
+ * - Only one of several linked clusters knows the marker of a watch. So `too-old` is thrown only after the other given
+ *   addresses have refused or failed too.
  * - A streamed body has no overall limit: the timeout of an attempt counts from its last piece.
  */
 
@@ -258,6 +260,10 @@ export class Transport {
     // A node refuses calls for some seconds before it knows that it is cut off.
     if (call.isSmall && error.code === "unavailable") pool.stalled(node, nowMs, nowMs);
     if (!tried.includes(node)) tried.push(node);
+    if (error.code === "too-old" && running.request.path.startsWith("/v1/watch")) {
+      running.tooOld = error;
+      if (pool.nodes.some((other) => other.isGiven && !tried.includes(other))) return 0;
+    }
     if (failure.kind === "away") this.#noteOutage(running, node, error);
     // A node refuses a job for as long as the jobs ahead run, which is no failure.
     const isBehindJobs = failure.kind === "overloaded" && call.kind === "job" && !running.isChosen;
@@ -281,7 +287,7 @@ export class Transport {
     const isAllowed =
       (isLimited ? call.tenant?.takeLimitedRetry(error.retryAfterMs) : undefined) ??
       (next?.countsAs !== "budgeted-retry" || this.#budget.take(nowMs));
-    if (!next || !isAllowed) throw finalError(running, error);
+    if (!next || !isAllowed) throw running.tooOld ?? finalError(running, error);
     running.failedCount++;
     if (next.countsAs === "overload") running.overloadCount++;
     if (next.countsAs === "wait") running.waitCount++;

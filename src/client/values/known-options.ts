@@ -64,7 +64,7 @@ const OF_METHODS: Readonly<Record<Method, readonly string[]>> = {
   patch: [...CHANGE, "ttl", "expiresAt"],
   update: [...READ, ...VALUE, "context", "idempotencyKey", "replaceCrdt"],
   lease: [...CALL, "ttl", "wait"],
-  list: LIST,
+  list: [...LIST, "values"],
   keys: LIST,
   entries: LIST,
   watch: ["signal", "prefix", "since", "onReady", "onMarker"],

@@ -2,7 +2,7 @@ import type { Calls } from "./operations/calls.js";
 import { type Codec } from "./values/codecs.js";
 import { Lease, type LeaseOptions } from "./operations/lease.js";
 import { type UploadSource } from "./operations/upload.js";
-import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, FailedEntry, GetOrSetOptions, TouchOptions, AddOptions, ListOptions, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./values/types.js";
+import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, GetOrSetOptions, TouchOptions, AddOptions, ListOptions, ListedEntry, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./values/types.js";
 import { type DeletePrefixOptions, type DeletionPreview, type PrefixDeletion } from "./operations/prefix-deletion.js";
 export declare const UPDATE_ATTEMPTS_MAX = 10;
 /**
@@ -115,17 +115,15 @@ export declare class Bucket<
 	* process holds it. The bucket has to be strong.
 	*/
 	lease(key: string, options?: LeaseOptions): Promise<Lease | undefined>;
-	/** One page of keys in byte order. */
-	list(options?: PageOptions): Promise<ListedPage>;
+	/** One page of keys in byte order. With `values`, each key has its `entry`, as in `entries`. */
+	list(options?: PageOptions): Promise<ListedPage<ListedKey & Partial<ListedEntry<Value>>>>;
 	/** All keys in byte order. A key that is not UTF-8 comes as base64url: `entries` and `list` tell which those are. */
 	keys(options?: ListOptions): AsyncGenerator<string, void, undefined>;
 	/**
 	* All keys in byte order with their values. Siblings come as such, and a value that cannot be read as `{ kind:
 	* "failed", error }`.
 	*/
-	entries(options?: ListOptions): AsyncGenerator<ListedKey & {
-		readonly entry: Entry<Value> | FailedEntry;
-	}, void, undefined>;
+	entries(options?: ListOptions): AsyncGenerator<ListedEntry<Value>, void, undefined>;
 	/**
 	* Yields the bucket's changes while it is iterated. Each change arrives at least once, and
 	* several in quick succession may be merged. It fails over to another node automatically.

@@ -207,9 +207,9 @@ export interface PatchOptions extends Omit<WriteOptions, "context" | "metadata" 
 }
 export interface ListOptions extends CallOptions {
 	readonly prefix?: string | undefined;
-	/** Inclusive. */
+	/** The lower bound, inclusive, also with `isReverse`. */
 	readonly start?: string | undefined;
-	/** Exclusive. */
+	/** The upper bound, exclusive. */
 	readonly end?: string | undefined;
 	/** Continues after the page of `list` that has returned it. */
 	readonly cursor?: string | undefined;
@@ -226,6 +226,8 @@ export interface AddOptions extends WriteOptions {
 export interface PageOptions extends ListOptions {
 	/** Groups keys into `prefixes` by the part before this delimiter. */
 	readonly delimiter?: string | undefined;
+	/** Gives each key its `entry`, in the same request. */
+	readonly values?: boolean | undefined;
 }
 /** A key in a list. One that is not UTF-8 has its bytes in `keyBytes` and `key` as base64url. */
 export interface ListedKey {
@@ -235,8 +237,11 @@ export interface ListedKey {
 	readonly sizeBytes: number;
 	readonly expiresAt: string | undefined;
 	readonly siblingCount: number;
-	/** Set by `entries` for a CRDT, whose copy is written with `patch(key, { replace })`. */
+	/** Set beside the `entry` of a CRDT, whose copy is written with `patch(key, { replace })`. */
 	readonly isCrdt?: true;
+}
+export interface ListedEntry<Value> extends ListedKey {
+	readonly entry: Entry<Value> | FailedEntry;
 }
 /** Such as the `resolve` of a `Promise<void>`. The second signature keeps it out of the inference of parameters. */
 interface PlainCallback {
@@ -264,8 +269,8 @@ export interface Changed<Value> {
 	/** A watch that resumes from this marker, on any node, delivers this change again and all later ones. */
 	readonly marker: string;
 }
-export interface ListedPage {
-	readonly keys: readonly ListedKey[];
+export interface ListedPage<Key = ListedKey> {
+	readonly keys: readonly Key[];
 	readonly prefixes: readonly string[];
 	/** "" on the last page. */
 	readonly cursor: string;
@@ -314,7 +319,8 @@ export interface BucketDeclaration {
 	readonly consistency?: string | undefined;
 	readonly strict?: boolean | undefined;
 	readonly strong?: boolean | undefined;
-	readonly cache?: {
+	/** A size alone stands for `{ bytesMax }`. */
+	readonly cache?: number | string | {
 		readonly bytesMax?: number | string | undefined;
 		readonly policy?: string | undefined;
 	} | null | undefined;
