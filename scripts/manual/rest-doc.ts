@@ -46,6 +46,7 @@ hutch: a cluster of 3 nodes is running
 
 - **Values** are raw bytes. A write creates its bucket, unless its token lacks the role \`admin\`.
 - **The key** is the rest of the path after the bucket, percent-decoded once, and must be UTF-8. See also [unusual keys and requests](#unusual-keys-and-requests).
+- **Percent-encode keys and prefixes,** and write \`#\` as \`%23\`. curl drops everything from a \`#\` on, so **a deletion with \`?prefix=USER#1#\` deletes all users.** Its \`--url-query\` encodes a parameter, and so does \`-G --data-urlencode\` before curl 7.87.
 - **Parameters.** Most [headers](#http-headers) can be sent as query parameters instead, such as \`?ttl=60\`. See also [options that a route does not take](#options-that-a-route-does-not-take).
 - **Responses** carry \`X-Request-Id\`, \`X-Node\` and \`Cache-Control: no-store\`. \`HEAD\` is \`GET\` without the body.
 - **Errors** are problem documents (RFC 9457) with a stable [\`code\`](#codes).

@@ -48,7 +48,7 @@ Location: /v1/kv/orders/...
 ...
 `,
   "GET /v1/kv/{bucket}": `
-$ curl 'localhost:7001/v1/kv/demo?prefix=h&limit=10&values=1'
+$ curl 'localhost:7001/v1/kv/demo?limit=10&values=1' --url-query prefix=h
 {"keys":[{"key":"hello",...,"value":"world"...}],"prefixes":[],"cursor":"","complete":true,"partial":false}
 `,
   "POST /v1/batch": `
@@ -64,6 +64,17 @@ $ curl localhost:7001/v1/import/copy -H 'Content-Type: application/x-ndjson' --d
 
 $ printf 'key,value,ttl\\napple,red,60\\npear,green,1h\\n' | curl localhost:7001/v1/import/fruit --data-binary @-
 {"imported":2,"failed":0,"errors":[]}
+`,
+  "POST /v1/deletions/{bucket}": `
+$ curl -X PUT localhost:7001/v1/kv/people/USER%231%23name -d Ann
+
+$ curl -X PUT localhost:7001/v1/kv/people/USER%232%23name -d Bob
+
+$ curl -X POST 'localhost:7001/v1/deletions/people?dry-run=1' --url-query 'prefix=USER#1#'
+{"count":1,"exact":true,"sample":[{"key":"USER#1#name"}]}
+
+$ curl -X POST 'localhost:7001/v1/deletions/people?dry-run=1' -G --data-urlencode 'prefix=USER#2#'
+{"count":1,"exact":true,"sample":[{"key":"USER#2#name"}]}
 `,
   "GET /v1/watch/{bucket}": `
 $ curl -sN 'localhost:7001/v1/watch/demo?since=10m&prefix=hello' -H 'Accept: application/x-ndjson' 2>/dev/null | head -3

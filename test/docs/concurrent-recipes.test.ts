@@ -278,10 +278,11 @@ test("reference/client.md: siblings", () =>
     });
   }));
 
-test("clients.md: a web form", () =>
+test("reference/client.md: a web form", () =>
   inEachState("notes", "old", async ({ key, expiresAt }) => {
     const block = { upTo: "const form", result: "{ openForm, saveForm }" };
-    const formsOf = (own) => runBlock("clients.md", "function openForm", { own, ...block });
+    const formsOf = (own) =>
+      runBlock("reference/client.md", "function openForm", { own, ...block });
     await race(async ({ own, who }) => {
       const form = await (await formsOf(own)).openForm(key);
       await (await formsOf(own)).saveForm(key, { ...form, text: who });

@@ -111,8 +111,8 @@ export const KEY_COMMANDS: Commands = {
           "a pipe or a file gets all keys unless --limit is given.",
       )
       .option("--prefix <TEXT>", "only keys with this prefix; may be repeated", oneMore)
-      .option("--start <KEY>", "only keys from this one on")
-      .option("--end <KEY>", "only keys before this one")
+      .option("--start <KEY>", "only this key and higher ones, also with --reverse")
+      .option("--end <KEY>", "only keys below this one")
       .option("--delimiter <TEXT>", "group keys by the text before it, like folders")
       .option("--limit <NUMBER>", "maximum number of keys (default: 1000)")
       .option("--reverse", "from the last key to the first")

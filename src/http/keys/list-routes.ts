@@ -48,8 +48,8 @@ export const LIST_LIMIT_MAX = 10_000;
  */
 export const LIST_QUERY = z.object({
   prefix: z.string().optional().describe("only keys that start with these bytes"),
-  start: z.string().optional().describe("first key, inclusive"),
-  end: z.string().optional().describe("last key, exclusive"),
+  start: z.string().optional().describe("lowest key, inclusive, also with `reverse`"),
+  end: z.string().optional().describe("only keys below this one"),
   limit: z
     .string()
     .regex(/^(?:[1-9][0-9]{0,3}|10000)$/, `want 1 to ${LIST_LIMIT_MAX}`)

@@ -16,13 +16,15 @@ const withClient = (code: string): string =>
   code.includes("new HutchClient")
     ? code
     : `${/^import \{ HutchClient[\s\S]*?^const client.*$/m.exec(page)![0]}\n${code}`;
-/** By their heading; where one has several, the second is `heading 2`. */
+const counts = new Map<string, number>();
+/** By their heading; where one has several, on either page, the second is `heading 2`. */
 const examples = page.split(/^#+ /m).flatMap((section) => {
   const title = section.split("\n")[0]!;
-  return [...section.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code], at) => ({
-    heading: at === 0 ? title : `${title} ${at + 1}`,
-    code: withClient(code!),
-  }));
+  return [...section.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code]) => {
+    const count = (counts.get(title) ?? 0) + 1;
+    counts.set(title, count);
+    return { heading: count === 1 ? title : `${title} ${count}`, code: withClient(code!) };
+  });
 });
 
 /** What each prints, where the page says so or a reader would expect it. */
@@ -34,7 +36,9 @@ const PRINTED: Readonly<Record<string, string>> = {
   "Many keys": "u/1 Ada\nu/2 Grace\n",
   "Batches and listings": '[ "written", "written", "absent" ]\nu/1\nu/2\nu/1 Ada\nu/2 Grace\n',
   "Files as streams": "23 of 23 bytes\nvideo/webm 23 true\nfilm\n",
-  "Many keys 2": "2026/17 42\n",
+  "Unique names": "true false\n",
+  Watches: "ada has changed\n",
+  "Watches 2": "2026/17 42\n",
   "Read-modify-write": '[ "new" ] 1\n',
   Siblings: "undefined\n",
   "Web forms": "",
@@ -81,7 +85,7 @@ describe("docs/clients.md", () => {
     expect([exitCode, errors]).toEqual([0, ""]);
     const expected = PRINTED[heading];
     if (expected !== undefined) expect(output).toBe(expected);
-    if (heading === "Values") expect(output).toMatch(/^\[ "apple" \] Zoë 20\d\d-\S+Z\nitems\n$/);
+    if (heading === "Values") expect(output).toMatch(/^\[ "apple" \] Zoë 20\d\d-\S+Z\n$/);
     if (heading === "Errors") expect(output).toMatch(/^bad-ttl no\n400 \S+\n$/);
   });
 });

@@ -35,12 +35,14 @@ function blocksIn(page: string, language: string): string[] {
 const [client, ...merging] = blocksIn("docs/reference/crdts.md", "ts");
 const withClient = (code: string): string => `${client}\n${code}`;
 const examples = merging.map(withClient);
+const CLIENT_PAGES = ["docs/clients.md", "docs/reference/client.md"];
 
 /** The example that has `words`, up to where it begins to do something at once. */
 function exampleWith(words: string): string {
-  const found = [...examples, ...blocksIn("docs/clients.md", "ts").map(withClient)].filter((code) =>
-    code.includes(words),
-  );
+  const found = [
+    ...examples,
+    ...CLIENT_PAGES.flatMap((page) => blocksIn(page, "ts")).map(withClient),
+  ].filter((code) => code.includes(words));
   expect(found).toHaveLength(1);
   return found[0]!.split(/^(?:await |console\.log|const \w+ = (?:await |Object))/m)[0]!;
 }
