@@ -29,6 +29,8 @@ const BUCKET_ROUTE =
   /^\/(v1\/(?:kv|import|restore|buckets|deletions)|unstorage|redis)\/([^/]+)\/?(.*)$/s;
 /** These can be refused after a part of their writes, as when their token is revoked. */
 const ENDS_HALFWAY = /^\/(?:v1\/(?:import|restore)|unstorage|redis)\//;
+/** The statuses of the codes whose `retry` is `safe`. */
+const SAFE_STATUSES: readonly number[] = [408, 429, 503, 507];
 
 /** A deletion by prefix goes on after its request, so each report of its end counts as a write too. */
 export function mayHaveWritten(incoming: Incoming, effect: Effect): boolean {
@@ -42,12 +44,25 @@ export function writtenBy(
 ): Written {
   const { named, path, head } = incoming;
   const { status } = outcome;
+  if ((named || !ENDS_HALFWAY.test(path)) && isSafeRefusal(outcome)) return [];
   if (named) return status === 401 || status === 403 ? [] : [named];
   if (status === 401 && head.authorization === null) return [];
   if (status >= 400 && status < 499 && !ENDS_HALFWAY.test(path)) return [];
   if (path === "/v1/backup" || path.startsWith("/v1/backup/")) return [];
   const keys = path === "/v1/batch" ? ofBatch(incoming, body) : ofBucketRoute(incoming, outcome);
   return keys ?? (status === 503 ? [] : ALL_KEYS);
+}
+
+/** Such a response says nothing about the key, unlike a failed condition. Only one of a node has a `body`. */
+function isSafeRefusal({ status, body }: Outcome): boolean {
+  return (
+    SAFE_STATUSES.includes(status) && (body === undefined || membersOf(body)["retry"] === "safe")
+  );
+}
+
+function membersOf(body: Outcome["body"]): Record<string, unknown> {
+  const text = body instanceof Uint8Array ? utf8Text(body) : undefined;
+  return Object(attempt(SyntaxError, () => JSON.parse(text ?? "")));
 }
 
 function ofBatch({ head }: Incoming, body: WireRequest["body"]): Written | undefined {
@@ -98,8 +113,7 @@ function deletedPrefixes(incoming: Incoming, { status, body }: Outcome): string[
     return status === 200 ? [] : [(prefix && utf8Text(prefix)) ?? ""];
   }
   if (status !== 200 || body === null) return [];
-  const text = body instanceof Uint8Array ? utf8Text(body) : undefined;
-  const report = Object(attempt(SyntaxError, () => JSON.parse(text ?? "")));
-  const jobs: Record<string, unknown>[] = [report.deletions ?? report].flat().map(Object);
+  const report = membersOf(body);
+  const jobs: Record<string, unknown>[] = [report["deletions"] ?? report].flat().map(Object);
   return jobs.filter(({ state }) => state !== "running").map(({ prefix }) => `${prefix ?? ""}`);
 }

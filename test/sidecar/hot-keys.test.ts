@@ -4,7 +4,15 @@ import { describe, expect, test } from "bun:test";
 import { RECENT_BYTES_MAX } from "../../src/base/collections/recent-reads.ts";
 import { BATCH_TYPE } from "../../src/base/encoding/batch-groups.ts";
 import { HOT_MS_MAX, PREFIXES_MAX, WHOLE_ANSWER_BYTES_MAX } from "../../src/sidecar/limits.ts";
-import { MockCluster, type MockNode, NEVER, soon, startSidecar, stopAfterEach } from "./mocks.ts";
+import {
+  MockCluster,
+  type MockNode,
+  NEVER,
+  problemIn,
+  soon,
+  startSidecar,
+  stopAfterEach,
+} from "./mocks.ts";
 
 stopAfterEach();
 
@@ -265,6 +273,29 @@ describe("in an outage", () => {
     expect(loads.length).toBeLessThanOrEqual(3);
     await read(HOUR);
     await soon("the next load", () => loads.length > hedgedCount);
+  });
+
+  test.each<[string, number, boolean, (node: MockNode) => Response]>([
+    ["no node takes", 503, true, (node) => node.problem(503, "unavailable", "safe")],
+    ["finds a full disk", 507, true, (node) => node.problem(507, "disk-full", "safe")],
+    ["has an unknown outcome", 504, false, (node) => node.unknownOutcome()],
+    ["fails its condition", 412, false, (node) => node.problem(412, "precondition-failed", "no")],
+  ])("after a write that %s, with HTTP %d, a result is served: %p", async (_, status, is, fail) => {
+    const { cluster, side, get } = await startAged();
+    cluster.handler = (_, node) => fail(node);
+    const put = await side.call(KEY, { method: "PUT", body: "v", headers: { "X-Timeout": "1s" } });
+    cluster.nodes[0]!.kill();
+    const read = await get({ ...HOUR, "X-Timeout": "2s" });
+    expect([put.status, read.ok]).toEqual([status, is]);
+  });
+
+  test("writes that reach no node leave a result in place", async () => {
+    const { cluster, side, read } = await startAged();
+    cluster.nodes[0]!.kill();
+    expect(await read(HOUR)).toBe("Bearer alice 1");
+    const put = await side.call(KEY, { method: "PUT", body: "v", headers: SHORT });
+    expect(await problemIn(put)).toEqual([503, "unavailable", "safe", "sidecar"]);
+    expect(await read(HOUR)).toBe("Bearer alice 1");
   });
 
   test("a read does not wait for nodes that hang", async () => {
