@@ -34,6 +34,8 @@ export interface NodePorts extends StorePorts {
   readonly access?: Access;
   /** When the current certificate of the client port expires, in Unix ms. */
   readonly certificateExpiresAtMs?: () => number | undefined;
+  /** The command that starts a node of `hutch cluster` again, with `--start NODE` in it. */
+  readonly startCommand?: string | undefined;
   /** Called while a node that has no cluster yet cannot reach some of its seeds, or waits for the first. */
   readonly onSeedsMissing?: () => void;
   /** Records administrative actions and refused requests, in addition to the log. */

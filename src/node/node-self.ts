@@ -47,6 +47,7 @@ export function selfOf(
       ...admin.snapshots.facts(),
     }),
     settings: () => shownSettings(config),
+    startCommand: ports.startCommand,
   };
 }
 

@@ -26,6 +26,7 @@ import { type ClusterOrder, order, serveControl } from "./cluster-control.ts";
 import { forget, recall, remember, rememberNodes } from "./cluster-memory.ts";
 import { LOCAL_NODES_MAX, type NodePlan, numberOf, planCluster } from "./cluster-plan.ts";
 import { type ScaleOptions, scale } from "./cluster-scale.ts";
+import { clusterCommand } from "./cluster-screen.ts";
 import { secureCluster } from "./cluster-security.ts";
 import { ASIDE } from "./crew.ts";
 import { LocalCluster } from "./local-cluster.ts";
@@ -56,14 +57,16 @@ export async function runCluster(options: Options): Promise<void> {
   planCluster({ ...asked, nodes }, defaults);
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   const security = options["secure"] === true ? secureCluster(dataDir, Date.now()) : undefined;
-  const planned = planCluster({ ...asked, nodes }, defaults, security);
+  const planned = planCluster({ ...asked, nodes }, defaults, security).map(withStartCommand);
   // An explicit node count brings removed nodes back, as new ones.
   const isCountAsked = options["nodes"] !== undefined || limits !== undefined;
   const removed = (known.removed ?? []).filter((each) => !isCountAsked || each > planned.length);
   const plans = planned.filter((plan) => !removed.includes(numberOf(plan)));
   // Nodes that are added later start empty and join the fork like any cluster, so they must not get the flag.
   const planFor = (nodes: unknown): readonly NodePlan[] =>
-    planCluster({ ...asked, nodes, forkCluster: undefined }, defaults, security);
+    planCluster({ ...asked, nodes, forkCluster: undefined }, defaults, security).map(
+      withStartCommand,
+    );
   lookAtData(dataDir, isFresh);
   if (isFresh) forget(dataDir);
   tellMissing(dataDir, plans);
@@ -92,6 +95,11 @@ export async function runCluster(options: Options): Promise<void> {
   // kept only with data.
   if (made.length === 0) forget(dataDir);
   else remember(dataDir, { nodes: nodesAfterFailure(known.nodes, before, planned.length, made) });
+}
+
+/** Tells a node how its neighbours are started, for the remedy of `node-down`. */
+function withStartCommand(plan: NodePlan): NodePlan {
+  return { ...plan, args: [...plan.args, "--start-command", clusterCommand("--start NODE", plan)] };
 }
 
 /** Handles signals and commands while the cluster runs, and sets the exit code. */

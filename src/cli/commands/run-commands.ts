@@ -25,6 +25,7 @@ export const RUN_COMMANDS: Commands = {
       .option("--config <FILE>", CONFIG_OPTION)
       .addOption(new Option("--welcome").hideHelp())
       .addOption(new Option("--development").hideHelp())
+      .addOption(new Option("--start-command <COMMAND>").hideHelp())
       .addOption(new Option("--shared <ADDRESS>").hideHelp())
       .examples(
         "hutch serve",

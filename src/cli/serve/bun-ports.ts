@@ -32,6 +32,7 @@ export interface BunPortsOptions {
   readonly server?: ServerLoad;
   /** Receives the spans. Without it nothing is traced. */
   readonly tracer?: Tracer | undefined;
+  readonly startCommand?: string | undefined;
 }
 
 /** Makes the data directory where only its last part is missing; throws `DiskError` where it cannot be used. */
@@ -53,6 +54,7 @@ export function createBunPorts(options: BunPortsOptions): NodePorts {
     meter,
     load: new BunLoadMeter(meter.eventLoopLag, memory),
     parameters: { thresholdFactor: thresholdFactorIn(process.env) },
+    startCommand: options.startCommand,
     ...(tracer && { tracer }),
     scheduleFlush: (run) => void setImmediate(run),
     ...(peers && { peers }),

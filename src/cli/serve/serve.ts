@@ -77,8 +77,8 @@ export async function serve(options: Options): Promise<void> {
     await server.takeSocket(config);
     const peers = await bindPeers(config, logger);
     const world = { dataDir, logger, peers, server, tracer, sharesAddress: shared !== undefined };
-    const opening = openNode(config, world, security, door);
-    node = await orEnd(opening, ending);
+    const startCommand = options["startCommand"]?.toString();
+    node = await orEnd(openNode(config, { ...world, startCommand }, security, door), ending);
   } catch (error) {
     // The node may still be opening, and its ports and timers would keep the process alive. An exit is as safe as a
     // crash, and no request has been acknowledged yet.

@@ -105,6 +105,8 @@ export interface SelfApi {
   facts(): SelfFacts;
   /** The effective settings by name, without secrets. */
   settings(): Readonly<Record<string, string>>;
+  /** As in `NodePorts`. */
+  readonly startCommand?: string | undefined;
 }
 
 /** Forwards requests that concern another node of the cluster. */

@@ -1,9 +1,9 @@
 /** Collects the facts of all nodes, and applies the rules of `findings.ts` to them. */
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors.ts";
-import type { FindingsReport, LargeGroup } from "../../administration/findings.ts";
+import type { FindingsReport, LargeGroup, SurveyedNode } from "../../administration/findings.ts";
 import type { Exchange } from "../exchange/exchange.ts";
-import type { UncheckedNode } from "./down-findings.ts";
+import { type UncheckedNode, startOf } from "./down-findings.ts";
 import { refusedDatabases } from "./database-findings.ts";
 import { findingsOf } from "./findings.ts";
 import type { CheckedNode, Named } from "./rule-parts.ts";
@@ -24,20 +24,13 @@ export const FACTS_PATH = "/v1/admin/facts";
 
 export async function clusterFindings(exchange: Exchange): Promise<FindingsReport> {
   const { services, grant } = exchange;
-  const unchecked: UncheckedNode[] = [];
   const [surveyed = [], uses, groups] = await Promise.all([
     services.others?.survey(FACTS_PATH),
     quotaUses(exchange),
     visibleGroups(exchange),
     services.others?.knock?.(false),
   ]);
-  const checked: CheckedNode[] = [{ ...ownFacts(services), name: services.kv.nodeId }];
-  for (const node of surveyed) {
-    const { id, name, outcome } = node;
-    const facts = node.outcome === "responded" ? factsIn(node.body) : undefined;
-    if (facts !== undefined) checked.push({ ...facts, name });
-    else unchecked.push({ id, name, outcome: outcome === "responded" ? "silent" : outcome });
-  }
+  const { checked, unchecked } = byOutcome(services, surveyed);
   // A token with scopes learns nothing about other buckets.
   const mayKnow = (bucket: string): boolean => grant?.allowsBucket(bucket) !== false;
   const isVisible = ({ bucket }: { readonly bucket: string }): boolean => mayKnow(bucket);
@@ -91,6 +84,22 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
     ...(farNodes.length > 0 && { farNodes }),
     ...(readOnlyBuckets.length > 0 && { readOnlyBuckets }),
   };
+}
+
+function byOutcome(
+  services: Exchange["services"],
+  surveyed: readonly SurveyedNode[],
+): { checked: CheckedNode[]; unchecked: UncheckedNode[] } {
+  const unchecked: UncheckedNode[] = [];
+  const checked: CheckedNode[] = [{ ...ownFacts(services), name: services.kv.nodeId }];
+  for (const node of surveyed) {
+    const { id, name, outcome } = node;
+    const facts = node.outcome === "responded" ? factsIn(node.body) : undefined;
+    const start = startOf(name, services.self?.startCommand);
+    if (facts !== undefined) checked.push({ ...facts, name });
+    else unchecked.push({ id, name, start, outcome: outcome === "responded" ? "silent" : outcome });
+  }
+  return { checked, unchecked };
 }
 
 /** The name of a group is a part of keys, so only their readers see it. */

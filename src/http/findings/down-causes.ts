@@ -137,7 +137,7 @@ export function uncallableRemedy(
 }
 
 export function downRemedy(
-  down: readonly { readonly id: string }[],
+  down: readonly { readonly id: string; readonly start?: string | undefined }[],
   checked: readonly CheckedNode[],
   lossAdvice: LossAdvice,
 ): string {
@@ -152,9 +152,11 @@ export function downRemedy(
     sentences.push(advice(namesAndAddresses(seen), seen));
     isAnyRunning ||= mayBeLost === undefined;
   }
+  const command = down.find(({ id, start }) => unexplained.has(id) && start)?.start;
   if (unexplained.size > 0)
     sentences.push(
-      `Start each ${sentences.length === 0 ? "such" : "other"} node, or read in its log why it cannot connect.`,
+      `Start each ${sentences.length === 0 ? "such" : "other"} node, ` +
+        `${command ? `as with \`${command}\`, ` : ""}or read in its log why it cannot connect.`,
     );
   if (isAnyRunning) return sentences.join(" ");
   const ifLost = down

@@ -7,6 +7,13 @@ export interface UncheckedNode {
   readonly name: string;
   readonly outcome: "down" | "silent";
   readonly id: string;
+  /** The command that starts it, where that is known. */
+  readonly start?: string | undefined;
+}
+
+/** `hutch cluster` numbers its nodes. One with another name has joined by hand. */
+export function startOf(name: string, startCommand: string | undefined): string | undefined {
+  return /^n\d+$/.test(name) ? startCommand?.replace("--start NODE", `--start ${name}`) : undefined;
 }
 
 export function uncheckedFindings(

@@ -71,6 +71,11 @@ test("a node of a running cluster is killed and started again by its name", asyn
       "node n2 was ended by SIGKILL; reads and writes go on; " +
         `start it again: hutch cluster --start n2 --data-dir ${directory}\n`,
     );
+    await until(
+      "the finding that the dashboard shows names that command",
+      async () => (await fetch(`http://127.0.0.1:${port}/v1/cluster/findings`)).text(),
+      (text) => text.includes(`as with \`hutch cluster --start n2 --data-dir ${directory}\``),
+    );
     expect((await order("--kill", "n2")).stderr).toContain("it is down");
     expect((await order("--start", "n7")).stderr).toContain("there are n1, n2, n3");
     // With a second one gone each key lacks two of its three owners.

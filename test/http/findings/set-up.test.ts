@@ -5,6 +5,7 @@ import { unchosenFinding } from "../../../src/administration/unchosen-kind.ts";
 import { authorityNotes } from "../../../src/http/findings/certificate-findings.ts";
 import { differenceFindings } from "../../../src/http/findings/difference-findings.ts";
 import { downRemedy } from "../../../src/http/findings/down-causes.ts";
+import { startOf } from "../../../src/http/findings/down-findings.ts";
 import { memberNotes, stagedJoinNotes } from "../../../src/http/findings/member-notes.ts";
 import { networkFindings } from "../../../src/http/findings/network-findings.ts";
 import { seedFindings, seedNotes } from "../../../src/http/findings/seed-findings.ts";
@@ -52,6 +53,11 @@ describe("the remedy of node-down", () => {
     const remedy = remedyOf(["n2"], knock("n2", outcome, address));
     expect(remedy).toContain(cause);
     expect(remedy.includes("Replace n2")).toBe(mayBeLost);
+  });
+
+  test("only a numbered node of `hutch cluster` is started by that command", () => {
+    const starts = ["n2", "own"].map((name) => startOf(name, "hutch cluster --start NODE"));
+    expect(starts).toEqual(["hutch cluster --start n2", undefined]);
   });
 
   test("no node is to be replaced while one that is down still runs", () => {
