@@ -75,7 +75,9 @@ export function uncertainWords(
 
 /** The message to show for anything that was thrown. */
 export function wordsOf(thrown: unknown): string {
-  if (thrown instanceof RequestError && thrown.status === 0) return NO_ANSWER;
+  // The client itself refuses a request that it cannot send, and names the field.
+  if (thrown instanceof RequestError && thrown.status === 0 && thrown.code !== "bad-request")
+    return NO_ANSWER;
   if (isProblem(thrown) && thrown.status === 401) return "You are not signed in";
   return thrown instanceof Error ? thrown.message : String(thrown);
 }

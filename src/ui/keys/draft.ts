@@ -35,11 +35,19 @@ export const NEW_DRAFT: Draft = {
 };
 
 /** A value that an editor of text can hold without changing it. */
-export function isEditable({ content, isDeleted }: Sibling): boolean {
-  if (isDeleted || content === undefined || content.length > EDITED_BYTES_MAX) return false;
+export function isEditable(sibling: Sibling): boolean {
+  return !sibling.isDeleted && whyNotEditable(sibling) === "";
+}
+
+/** A clause about a value; "" if it `isEditable`. */
+export function whyNotEditable({ content, contentEncoding, unloaded }: Sibling): string {
+  if (unloaded !== undefined || (content?.length ?? 0) > EDITED_BYTES_MAX)
+    return `it is larger than ${EDITED_BYTES_MAX / 1024} KiB`;
+  if (content === undefined) return `the page cannot undo its encoding "${contentEncoding}"`;
   const text = utf8Text(content);
+  if (text === undefined) return "it is not text in UTF-8";
   // An editor of a page has "\n" as its only end of a line.
-  return text !== undefined && !text.includes("\r");
+  return text.includes("\r") ? "it has carriage returns, which a browser's editor would drop" : "";
 }
 
 /** Of a value that `isEditable`. */
@@ -159,8 +167,11 @@ export async function valueOfDraft(draft: Draft, context: string): Promise<NewVa
   };
 }
 
+/** @throws Error for a TTL that no header can carry. A node judges any other. */
 export function expiryOfDraft(draft: Draft): Expiry {
   const ttl = draft.ttl.trim();
+  if (/[^ -~]/.test(ttl))
+    throw new Error(`Cannot read the TTL "${ttl}": want a form such as 60s, 5m, 7d, keep or never`);
   return /^\d{4}-/.test(ttl) ? { expiresAt: ttl } : { ttl };
 }
 

@@ -1,9 +1,10 @@
 /**
  * The open editor of a key. A draft that the user has changed outlives its panel, so that it is there
- * again after a visit to another key or view, and after a token has expired. A draft ends only when
- * it has been saved, or when the user agrees.
+ * again after a visit to another key or view. A draft ends only when it has been saved, when the user
+ * agrees, or when another token signs in, which may not be allowed to read it.
  */
 import { useLayoutEffect, useState } from "preact/hooks";
+import { session } from "../session/session.ts";
 import { Attempts } from "./attempts.ts";
 import type { Draft } from "./draft.ts";
 import { type Version, isReplacement } from "./key-client.ts";
@@ -22,6 +23,8 @@ export interface Editing {
 
 /** By the path of the key: the editor on the page, and each changed draft. Only typing adds to them. */
 const editors = new Map<string, Editing>();
+/** The token under which they were typed; "" if the node has asked for none. */
+let owner = "";
 /** Draws the panel that is on the page, which need not be the one that began a save. */
 let redraw: (() => void) | undefined;
 
@@ -38,12 +41,23 @@ export function draftCount(): number {
   return [...editors.values()].filter(isChanged).length;
 }
 
-export function forgetDrafts(): void {
-  editors.clear();
+/** The drafts that another token would discard. */
+export function ownedDraftCount(): number {
+  return owner === "" ? 0 : draftCount();
 }
 
-/** Makes the browser ask before it reloads or leaves a page with drafts. */
+export function forgetDrafts(): void {
+  editors.clear();
+  owner = "";
+}
+
+/** Makes the browser ask before it reloads or leaves a page with drafts, and keeps them from other tokens. */
 export function guardDrafts(): void {
+  session.listen(() => {
+    if (session.status !== "signed-in") return;
+    if (owner !== "" && owner !== session.token) forgetDrafts();
+    owner = session.token;
+  });
   window.addEventListener("beforeunload", (event) => {
     if (draftCount() > 0) event.preventDefault();
   });

@@ -5,7 +5,7 @@ import { Fact } from "../parts/fact.tsx";
 import { Failure } from "../parts/work.tsx";
 import { Attempts } from "./attempts.ts";
 import { fileNameOf } from "./download.ts";
-import { type Draft, NEW_DRAFT, draftOf, isEditable, mergedDraft } from "./draft.ts";
+import { type Draft, NEW_DRAFT, draftOf, mergedDraft, whyNotEditable } from "./draft.ts";
 import { type Editing, isChanged, replacesValue, setEditing, useEditing } from "./editing.ts";
 import { Editor } from "./editor.tsx";
 import { leavesNoValue } from "./empty-value.ts";
@@ -278,6 +278,7 @@ function Actions(props: ActionsProps): preact.JSX.Element {
   const change = (): void =>
     onEdit({ ...editingOf(reading, "Change the value", NEW_DRAFT, CHANGE_HINT), kind: "change" });
   const only = onlyValue(reading);
+  const whyNot = only === undefined ? "" : whyNotEditable(only);
   const reload = (
     <Button kind="quiet" disabled={isBusy} onClick={onReload}>
       Read again
@@ -297,7 +298,7 @@ function Actions(props: ActionsProps): preact.JSX.Element {
           Change
         </Button>
       )}
-      {only !== undefined && isEditable(only) && (
+      {only !== undefined && whyNot === "" && (
         <Button disabled={isBusy} onClick={() => edit("Edit the value", draftOf(only))}>
           Edit
         </Button>
@@ -313,6 +314,7 @@ function Actions(props: ActionsProps): preact.JSX.Element {
         </Button>
       )}
       {reload}
+      {whyNot !== "" && <span class="soft">This value cannot be edited here: {whyNot}.</span>}
     </div>
   );
 }

@@ -1,6 +1,7 @@
 /** Takes the place of the views while the user is signed out. */
 import { useEffect, useRef } from "preact/hooks";
 import { holderOf } from "../api.ts";
+import { ownedDraftCount } from "../keys/editing.ts";
 import { Button } from "../parts/button.tsx";
 import { Failure, useWork } from "../parts/work.tsx";
 import { session } from "./session.ts";
@@ -21,6 +22,11 @@ export function SignIn(): preact.JSX.Element {
         {session.reason || "You are signed out."} A token is kept only until you sign out, or close
         or reload this page.
       </p>
+      {ownedDraftCount() > 0 && (
+        <p class="notice is-warn">
+          Unsaved changes belong to the last token. Another token discards them.
+        </p>
+      )}
       <label class="field">
         Token
         <input ref={field} type="password" autocomplete="off" spellcheck={false} required />

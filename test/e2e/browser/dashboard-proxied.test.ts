@@ -328,7 +328,7 @@ describeUnless(noBrowser ?? lacking("nginx"))("the dashboard over TLS behind a p
     expect(await page.getByRole("link", { name: /repair|hints/i }).allInnerTexts()).toEqual([]);
   });
 
-  test("a revoked token signs the user out, and the draft is there for the next one", async () => {
+  test("a revoked token signs the user out, and its draft is there for no other token", async () => {
     await store("ordinary/letter", "Dear");
     await open("#/keys/ordinary?key=letter", "leaver");
     await click("Edit");
@@ -338,8 +338,19 @@ describeUnless(noBrowser ?? lacking("nginx"))("the dashboard over TLS behind a p
     writeFileSync(tokenFile(), JSON.stringify({ tokens: others }));
     node.child.kill("SIGHUP");
     await page.getByText("The token has expired or was revoked.").waitFor();
-    await signIn("ops");
+    writeFileSync(tokenFile(), JSON.stringify(file));
+    node.child.kill("SIGHUP");
+    const asLeaver = { Authorization: `Bearer ${tokens.get("leaver")}` };
+    await until("it is back", async () => (await ask("GET", "/v1/token", undefined, asLeaver)).ok);
+    await signIn("leaver");
     expect(await editor().inputValue()).toBe("Dear Ann");
+
+    writeFileSync(tokenFile(), JSON.stringify({ tokens: others }));
+    node.child.kill("SIGHUP");
+    await page.getByText("Another token discards them.").waitFor();
+    await signIn("ops");
+    await click("Edit");
+    expect(await editor().inputValue()).toBe("Dear");
   });
 
   test("a draft outlives Escape, another read level and a look at another key", async () => {

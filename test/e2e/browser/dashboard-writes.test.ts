@@ -551,6 +551,34 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     await panel().getByText("This key exists already").waitFor();
   });
 
+  test.each([
+    ["Metadata", "created by: me", 'Cannot send the metadata name "created by"'],
+    ["TTL", "7 дней", 'Cannot read the TTL "7 дней"'],
+    ["Type", "текст", "Cannot send the Content-Type"],
+  ])("the field %s is named if it cannot be sent", async (field, text, words) => {
+    await store(field, { value: "tea" });
+    await open(field);
+    await click("Edit");
+    await panel()
+      .getByLabel(new RegExp(`^${field}`))
+      .fill(text);
+    await click("Save");
+    await panel().getByRole("alert").getByText(words).waitFor();
+    await click("Cancel");
+  });
+
+  test.each([
+    ["long", "a".repeat(300_000), {}, "it is larger than 256 KiB"],
+    ["binary", new Uint8Array([255]), {}, "it is not text in UTF-8"],
+    ["lines", "a\r\nb", {}, "it has carriage returns"],
+    ["packed", "a", { "Content-Encoding": "gzip" }, 'cannot undo its encoding "gzip"'],
+  ])("the value %p says why it has no Edit button", async (key, body, headers, words) => {
+    await fetch(node.key("notes", key), { method: "PUT", body, headers });
+    await open(key);
+    await panel().getByText(words).waitFor();
+    expect(await panel().getByRole("button", { name: "Edit", exact: true }).count()).toBe(0);
+  });
+
   test("a read-only bucket is offered no edit", async () => {
     await fetch(node.key("frozen", "k"), { method: "PUT", body: "tea" });
     await fetch(`${node.url}/v1/buckets/frozen`, { method: "PUT", body: '{"readOnly":true}' });
