@@ -17,6 +17,7 @@ import { unlessLate } from "./exchange/after-stall.ts";
 import { problemAnswer, sendsAway } from "./exchange/answers.ts";
 import { type CallRule, Exchange } from "./exchange/exchange.ts";
 import { answerWhen, problemOf } from "./exchange/late-answer.ts";
+import { isOpenDelete } from "./request/body-reader.ts";
 import type { HttpServer } from "./request/request-context.ts";
 import { withIgnored } from "./exchange/ignored.ts";
 import { OptionRule, parametersOf } from "./exchange/option-rule.ts";
@@ -239,15 +240,36 @@ function answerBy(
   try {
     guard.admit(exchange);
     exchange.services.access?.admit(exchange, rule);
-    if (rule.options.isPlain(exchange)) return inTurn(rule, exchange, context);
-    if (exchange.hasQuery && !rule.parameters.isEmpty) rule.parameters.check(exchange.query);
-    rule.options.check(exchange);
-    return withIgnored(exchange, inTurn(rule, exchange, context));
+    return (isOpenDelete(exchange) ? afterItsEnd : checked)(rule, exchange, context);
   } catch (thrown) {
     return problemOf(exchange, thrown);
   } finally {
     exchange.isAsynchronous = true;
   }
+}
+
+async function afterItsEnd(
+  rule: HandlerRule,
+  exchange: Exchange,
+  context: Context,
+): Promise<Response> {
+  try {
+    await exchange.services.bodies.expectNone(exchange);
+    return await checked(rule, exchange, context);
+  } catch (thrown) {
+    return problemOf(exchange, thrown);
+  }
+}
+
+function checked(
+  rule: HandlerRule,
+  exchange: Exchange,
+  context: Context,
+): Response | Promise<Response> {
+  if (rule.options.isPlain(exchange)) return inTurn(rule, exchange, context);
+  if (exchange.hasQuery && !rule.parameters.isEmpty) rule.parameters.check(exchange.query);
+  rule.options.check(exchange);
+  return withIgnored(exchange, inTurn(rule, exchange, context));
 }
 
 function inTurn(

@@ -8,6 +8,7 @@
  */
 import { HutchError } from "../base/errors.ts";
 import { HeldRefusals } from "../http/gate/held-refusals.ts";
+import type { Room } from "../http/request/growing-body.ts";
 import { MinuteLog } from "../ports/minute-log.ts";
 import type { Incoming } from "./incoming.ts";
 import {
@@ -63,7 +64,7 @@ export class Admission {
     this.#requireRate(tenant);
     this.#requireRoom(tenant, "requests", 1);
     if (!incoming.named) this.#requireRoom(tenant, isOfWatch ? "watches" : "streams", 1);
-    this.keep(tenant, bodyBytes);
+    this.#keep(tenant, bodyBytes);
     this.#count(tenant, "requests", 1);
     this.#refusals.admittedCount++;
     // Any number of watches can arrive before the first one is open.
@@ -84,8 +85,15 @@ export class Admission {
     return held?.then(() => refusal) ?? refusal;
   }
 
+  roomOf(tenant: Tenant): Room {
+    return {
+      grow: (fromBytes, bytes) => this.#keep(tenant, bytes - fromBytes),
+      release: (bytes) => this.release(tenant, bytes),
+    };
+  }
+
   /** Counts bytes of a request's body until `release`. @throws HutchError `overloaded`, and then counts none */
-  keep(tenant: Tenant, bytes: number): void {
+  #keep(tenant: Tenant, bytes: number): void {
     if (bytes > 0) this.#requireRoom(tenant, "bodyBytes", bytes);
     this.#count(tenant, "bodyBytes", bytes);
   }

@@ -14,6 +14,7 @@ import {
   endsConnection,
   isLastRequest,
 } from "../http/request/body-reader.ts";
+import { GrowingBody, type Room } from "../http/request/growing-body.ts";
 import type { HttpLimits } from "../http/request/limits.ts";
 import type { Admission } from "./admission.ts";
 import type { Effect } from "./effects.ts";
@@ -24,7 +25,7 @@ import { clockOf } from "./timing.ts";
 
 type Pieces = AsyncIterableIterator<Uint8Array>;
 
-/** The length of a body that is read whole; otherwise 0. A streamed one counts its bytes as they arrive. */
+/** The length of a body that is read whole; otherwise 0. A streamed one is a `GrowingBody`. */
 export function keptBytesOf(incoming: Incoming): number {
   const { contentLength } = incoming.head;
   return takesBody(incoming) && !isStreamed(incoming) ? Math.max(contentLength, 0) : 0;
@@ -71,7 +72,7 @@ export class Bodies {
   ): Promise<Answer> {
     // The head has announced a body.
     const source = isReadAhead ? this.#reader.chunks(incoming) : incoming.request.body!.values();
-    const body = new StreamedBody(source, this.#platform, this.#admission, tenant);
+    const body = new StreamedBody(source, this.#platform, this.#admission.roomOf(tenant));
     let status = 503;
     try {
       const answer = await send(isReadAhead ? await body.wholeIfShort() : body);
@@ -90,6 +91,10 @@ export class Bodies {
     rest.return?.().catch(() => undefined);
   }
 
+  expectNone(incoming: Incoming): Promise<void> {
+    return this.#reader.expectNone(incoming);
+  }
+
   /** Treats the connection of a refused request as a node does. */
   refuse(incoming: Incoming, response: Response): Response | Promise<Response> {
     if (endsConnection(incoming, response.status)) response.headers.set("Connection", "close");
@@ -105,10 +110,8 @@ export class StreamedBody implements OutgoingBody {
   isRepeatable: boolean = true;
   readonly #source: Pieces;
   readonly #platform: Platform;
-  readonly #admission: Admission;
-  readonly #tenant: Tenant;
+  readonly #kept: GrowingBody;
   readonly #pieces: Uint8Array[] = [];
-  #keptBytes = 0;
   #isEnded = false;
   /** An attempt that was given up may have begun this read. */
   #reading: Promise<void> | undefined;
@@ -116,15 +119,14 @@ export class StreamedBody implements OutgoingBody {
   /** Why the caller's body was refused, which is no fault of a node. */
   #refusal: HutchError | undefined;
 
-  constructor(source: Pieces, platform: Platform, admission: Admission, tenant: Tenant) {
+  constructor(source: Pieces, platform: Platform, room: Room) {
     this.#source = source;
     this.#platform = platform;
-    this.#admission = admission;
-    this.#tenant = tenant;
+    this.#kept = new GrowingBody(room, BODY_BYTES_MAX);
   }
 
   async wholeIfShort(): Promise<Uint8Array | StreamedBody> {
-    while (!this.#isEnded && this.#keptBytes <= BODY_BYTES_MAX) await this.#read();
+    while (!this.#isEnded && this.#kept.arrivedBytes <= BODY_BYTES_MAX) await this.#read();
     return this.#isEnded ? joinBytes(this.#pieces) : this;
   }
 
@@ -157,8 +159,7 @@ export class StreamedBody implements OutgoingBody {
   /** Keeps no further piece once it is sent. */
   release(): void {
     this.isRepeatable = false;
-    this.#admission.release(this.#tenant, this.#keptBytes);
-    this.#keptBytes = 0;
+    this.#kept.release();
   }
 
   /** Breaks the attempt that is still sending, and returns the pieces that it has not taken. */
@@ -188,8 +189,7 @@ export class StreamedBody implements OutgoingBody {
   /** Without room, a body that no node has seen is refused. Any other goes on to its node, but to no second one. */
   #keep(bytes: number): void {
     try {
-      this.#admission.keep(this.#tenant, bytes);
-      this.#keptBytes += bytes;
+      this.#kept.add(bytes);
     } catch (thrown) {
       if (this.#attemptCount === 0) throw thrown;
       this.release();

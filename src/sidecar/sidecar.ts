@@ -11,7 +11,7 @@ import { TIMEOUT_MS_DEFAULT } from "../client/transport/transport.ts";
 import type { WireRequest } from "../client/wire/wire.ts";
 import { Cors } from "../http/gate/cors.ts";
 import { Guard } from "../http/gate/guard.ts";
-import { ClientAborted } from "../http/request/body-reader.ts";
+import { ClientAborted, isOpenDelete } from "../http/request/body-reader.ts";
 import { DEFAULT_HTTP_LIMITS, type HttpLimits } from "../http/request/limits.ts";
 import type { HttpServer } from "../http/request/request-context.ts";
 import { causeFields, restCodeOf } from "../http/text/problem.ts";
@@ -131,12 +131,20 @@ export class Sidecar {
   #serve(incoming: Incoming): Answer {
     try {
       this.#guard.admit(incoming);
+      if (isOpenDelete(incoming)) return this.#awaitEnd(incoming);
       const hot = this.#hotKeys.read(incoming);
       if (hot instanceof Promise) return this.#awaitHot(incoming, hot);
       return hot ?? (incoming.named ? undefined : this.#own(incoming)) ?? this.#forward(incoming);
     } catch (thrown) {
       return this.#refuse(incoming, thrown);
     }
+  }
+
+  #awaitEnd(incoming: Incoming): Promise<Response> {
+    return this.#bodies.expectNone(incoming).then(
+      () => this.#serve(incoming),
+      (thrown: unknown) => this.#refuse(incoming, thrown),
+    );
   }
 
   #refuse(incoming: Incoming, thrown: unknown): Answer {

@@ -89,6 +89,19 @@ describe.each([
     expect(await outcomeOf(client.fetch(key, { method: "DELETE" }))).toBe("204");
   });
 
+  test("a request that ends with an empty frame has no body", async () => {
+    const [client, key] = [clientOf(serve()), keyOf("ended")];
+    await client.fetch(key, { method: "PUT", body: "v" });
+    const ended = async (method: string) => {
+      const { stream, response } = client.begin(`${method} ${key}`);
+      await client.fetch("/healthz");
+      stream.end();
+      return (await response).status;
+    };
+    const statuses = [await ended("HEAD"), await ended("DELETE"), await ended("GET")];
+    expect(statuses).toEqual([200, 204, 404]);
+  });
+
   test("a body that ends early, or exceeds its length, writes nothing", async () => {
     const server = serve();
     const [client, leaving, key] = [clientOf(server), clientOf(server), keyOf("cut")];
@@ -162,15 +175,12 @@ describe.each([
 });
 
 describe("the memory of a node", () => {
-  test("a body without a length reserves the bucket's limit", async () => {
+  test("a body without a length reserves memory as it arrives", async () => {
     const memory = { isOver: false, hasRoomFor: (bytes: number) => bytes < MIB };
     const client = clientOf(startHttpServer({ ...ADDRESS, app: appWith({}, memory) }));
-    expect(await outcomeOf(withoutLength(client, "PUT /v1/kv/demo/room", "v"))).toBe(
-      "503 overloaded",
-    );
-    expect(await outcomeOf(client.fetch("/v1/kv/demo/room", { method: "PUT", body: "v" }))).toBe(
-      "204",
-    );
+    const put = (bytes: number) =>
+      outcomeOf(withoutLength(client, "PUT /v1/kv/demo/room", new Uint8Array(bytes)));
+    expect([await put(MIB / 2), await put(MIB / 8)]).toEqual(["503 overloaded", "204"]);
   });
 
   test("a body is announced as chunked if it has no length, unless it is a link of a node", async () => {

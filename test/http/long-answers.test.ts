@@ -140,7 +140,9 @@ describe.each(WAYS)("long answers %s", (_way, reached) => {
     const memory = { isOver: false };
     const f = reached(await stocked({ memory }));
     await f.send("PUT /v1/kv/demo/small", "v");
+    await f.send("PUT /v1/kv/demo/middle", new Uint8Array(16 * 1024));
     memory.isOver = true;
+    await problemOf(await f.send("GET /v1/kv/demo/middle"), 503, "overloaded");
     for (const [, line, headers] of LONG)
       await problemOf(await f.send(line, null, headers), 503, "overloaded");
     await problemOf(await f.send("GET /v1/kv/demo/one"), 503, "overloaded");

@@ -281,6 +281,12 @@ export const LOAD: readonly PlantedBug[] = [
     ["cluster/peers/pacing/slices", "this.startMs = this.clock.monoMs() - workMs;", ""],
   ),
   bugOfTest(
+    "refused-body-keeps-memory",
+    "A body of unknown length that was refused keeps its memory while its rest arrives.",
+    ["http/growing-bodies.test.ts", "gives its memory to the others at once"],
+    ["http/request/body-reader", "exchange.growing?.release();", ""],
+  ),
+  bugOfTest(
     "backlog-takes-all-memory",
     "Pipelines whose replies are not read leave no memory for writes.",
     ["redis/guards.test.ts", "leave memory for the writes of others"],

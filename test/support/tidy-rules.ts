@@ -54,7 +54,7 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
       ...["http/observe/slow-requests.ts", "http/request/http-counters.ts"],
       ...["http/request/body-reader.ts", "http/request/large-answers.ts", "http/request/limits.ts"],
       ...["http/exchange/late-body.ts", "http/text/accept.ts", "http/text/event-stream.ts"],
-      "http/gate/held-refusals.ts",
+      ...["http/gate/held-refusals.ts", "http/request/growing-body.ts"],
     ],
   },
   config: { folders: ["base"], packages: ["zod"] },

@@ -91,6 +91,7 @@ import { READING_EXPORTS_MAX } from "../../../src/cluster/whole-buckets/listing/
 import * as held from "../../../src/http/gate/held-refusals.ts";
 import * as sharedSlots from "../../../src/http/gate/shared-slots.ts";
 import * as bodyRoom from "../../../src/http/request/body-room.ts";
+import { LARGE_BYTES_MIN } from "../../../src/http/request/large-answers.ts";
 import {
   HEAVY_PATIENCE_MS,
   BUDGET_MS,
@@ -147,8 +148,9 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["upload rate", `at least ${size(http.bodyBytesPerSecondMin)} a second on average, after ${duration(http.bodyGraceMs)}`, problem("body-timeout")],
     ["slow uploads at once", `${count(http.slowBodiesPerAddressMax)} from one address, ${count(http.slowBodiesMax)} in all`, problem("body-timeout")],
     ["arrival of URL and headers", "12 s after connecting, or `idle-timeout` for later requests", "the connection is closed"],
+    ["body without a `Content-Length`", "the free memory, which it reserves in doubling steps as it arrives", problem("overloaded")],
     ["body of a rejected request", "read for 64 MiB or 5 s", "the connection is closed"],
-    ["response above 64 KiB", "read at 4 KiB/s after 5 s, or within 5 s when memory is short", "the connection is closed"],
+    [`response of ${size(LARGE_BYTES_MIN)} or more`, "read at 4 KiB/s after 5 s, or within 5 s when memory is short", "the connection is closed"],
   ],
   "Batches, listings and imports": [
     ["batch", `${count(http.batchOperationsMax)} operations and ${size(http.batchBytesMax)}`, TOO_LARGE],

@@ -7,11 +7,12 @@
  *    address and talk to us from a browser.
  * 3. A request that changes something and says which page sent it (`Origin`) must come from a page
  *    of ours: 403.
- * 4. `GET` and `DELETE` with a chunked body: 400, because it is never intended and parsers disagree
- *    about it.
+ * 4. `GET` with a chunked body: 400, because it is never intended and parsers disagree about it. So
+ *    is a `DELETE`, once a byte of that body arrives (`request/body-reader.ts`).
  */
 import { HutchError } from "../../base/errors.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
+import { unwanted } from "../request/body-reader.ts";
 import type { RequestContext } from "../request/request-context.ts";
 
 /** Hosts under which a wildcard bind is asked for cannot be listed; addresses cannot be rebound, so they may pass. */
@@ -53,7 +54,7 @@ export class Guard {
       this.#admitHost(exchange.url.slice(0, exchange.pathStart));
     const { method } = exchange;
     if (method === "GET" || method === "HEAD") return refuseChunks(exchange);
-    this.#admitOrigin(exchange, method);
+    this.#admitOrigin(exchange);
     if (this.#memory?.isOver === true && method !== "DELETE") throw nearTheEnd();
   }
 
@@ -74,8 +75,7 @@ export class Guard {
     return this.#hosts.has(host) || (this.#allowsAddresses && ADDRESS.test(host));
   }
 
-  #admitOrigin(exchange: RequestContext, method: string): void {
-    if (method === "DELETE") refuseChunks(exchange);
+  #admitOrigin(exchange: RequestContext): void {
     const { origin } = exchange.head;
     // `admit` has seen to it that the last allowed one is this request's own.
     if (origin === null || origin === this.#lastAllowed || this.#origins.has(origin)) return;
@@ -113,9 +113,5 @@ function nearTheEnd(): HutchError {
 }
 
 function refuseChunks(exchange: RequestContext): void {
-  if (!exchange.head.isChunked) return;
-  throw new HutchError(
-    "bad-request",
-    `Cannot take a chunked body with ${exchange.request.method}; send no body`,
-  );
+  if (exchange.head.isChunked) throw unwanted(exchange);
 }

@@ -135,7 +135,7 @@ export async function writeKey(
     restartOperation(exchange);
     return answerPut(exchange, properties, request, await kv.keys.write(bucket, key, request));
   } finally {
-    room.release(takenBytes);
+    room.releaseFor(exchange, takenBytes);
   }
 }
 

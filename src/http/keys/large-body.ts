@@ -16,6 +16,7 @@ import { storedVersionOf } from "../exchange/read-answer.ts";
 import { restartOperation } from "../exchange/request-times.ts";
 import { conditionHolds } from "../request/header-values.ts";
 import { tooLarge } from "../request/body-reader.ts";
+import { SMALL_BYTES_MAX } from "../request/body-room.ts";
 import { raisesValues } from "../request/limits.ts";
 import { preconditionFailed } from "../../quorum/failed-condition.ts";
 
@@ -41,9 +42,15 @@ export async function writeLongBody(
   if (head.contentLength > valueBytesMax) throw tooLarge(valueBytesMax, raisesValues(bucket));
   await expectCondition(exchange, key, request);
   const arriving = bodies.chunks(exchange);
-  const release = transfers.take(grant?.id, PLACES);
+  let release = head.contentLength < 0 ? undefined : transfers.take(grant?.id, PLACES);
   try {
-    const { pieces, isWhole } = await beginningOf(arriving);
+    const pieces: Uint8Array[] = [];
+    // A body of unknown length takes its slots only once it is no small one.
+    let isWhole = await endsWithin(SMALL_BYTES_MAX, arriving, pieces);
+    if (!isWhole) {
+      release ??= transfers.take(grant?.id, PLACES);
+      isWhole = await endsWithin(SHORT_BYTES_MAX, arriving, pieces);
+    }
     restartOperation(exchange);
     if (isWhole) {
       request.value = concatBytes(...pieces);
@@ -60,7 +67,7 @@ export async function writeLongBody(
     if (thrown instanceof HutchError) await bodies.dropRest(arriving);
     throw thrown;
   } finally {
-    release();
+    release?.();
   }
 }
 
@@ -80,18 +87,23 @@ async function expectCondition(
   throw preconditionFailed(state);
 }
 
-/** Reads enough to show whether the body exceeds `SHORT_BYTES_MAX`. */
-async function beginningOf(
+/** Adds to `pieces` until they show whether the body exceeds `bytesMax`. */
+async function endsWithin(
+  bytesMax: number,
   arriving: Arriving,
-): Promise<{ readonly pieces: readonly Uint8Array[]; readonly isWhole: boolean }> {
-  const pieces: Uint8Array[] = [];
-  for (let bytes = 0; bytes <= SHORT_BYTES_MAX;) {
+  pieces: Uint8Array[],
+): Promise<boolean> {
+  for (let bytes = lengthOf(pieces); bytes <= bytesMax;) {
     const next = await arriving.next();
-    if (next.done === true) return { pieces, isWhole: true };
+    if (next.done === true) return true;
     bytes += next.value.length;
     pieces.push(next.value);
   }
-  return { pieces, isWhole: false };
+  return false;
+}
+
+function lengthOf(pieces: readonly Uint8Array[]): number {
+  return pieces.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** A reader that stops leaves `arriving` open. The operation is timed from the last byte. */
@@ -102,7 +114,7 @@ async function* all(
   bytesMax: number,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   yield* pieces;
-  let bytes = pieces.reduce((sum, { length }) => sum + length, 0);
+  let bytes = lengthOf(pieces);
   for (;;) {
     const next = await arriving.next();
     restartOperation(exchange);

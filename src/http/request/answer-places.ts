@@ -1,6 +1,7 @@
 /** A limited number of slots for long responses, whose data has to fit into memory. */
 import { HutchError } from "../../base/errors.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
+import { LARGE_BYTES_MIN } from "./large-answers.ts";
 
 export const STREAMS_MAX = 16;
 /**
@@ -8,8 +9,6 @@ export const STREAMS_MAX = 16;
  * others.
  */
 export const STREAMS_OF_TOKEN_MAX = STREAMS_MAX / 2;
-/** Smaller values are served even under memory pressure. */
-const LARGE_VALUE_BYTES_MIN = 64 * 1024;
 
 /** Counts the slots in use, in total and per token. */
 export class AnswerPlaces {
@@ -55,7 +54,7 @@ export class AnswerPlaces {
 
   /** Throws `overloaded` where the node has no memory left for a response with so many bytes of values. */
   requireMemory(bytes = Infinity): void {
-    if (bytes > LARGE_VALUE_BYTES_MIN && this.#memory?.isOver === true)
+    if (bytes >= LARGE_BYTES_MIN && this.#memory?.isOver === true)
       throw overloaded("Cannot begin a long response: the node is near its memory limit");
   }
 }

@@ -60,7 +60,7 @@ export class BodyReader {
    * The whole body.
    *
    * @param way advice on sending a larger body, for the message; "" for none
-   * @throws HutchError `value-too-large` above `bytesMax`, `body-timeout`; ClientAborted
+   * @throws HutchError `value-too-large` above `bytesMax`, `body-timeout`, `overloaded`; ClientAborted
    */
   read(exchange: RequestContext, bytesMax: number, way = ""): Promise<Uint8Array> {
     const { hold } = exchange;
@@ -98,13 +98,29 @@ export class BodyReader {
       const next = await arriving.next();
       if (next.done === true) break;
       length += next.value.length;
-      if (length > bytesMax) {
+      try {
+        if (length > bytesMax) throw tooLarge(bytesMax, way);
+        exchange.growing?.add(next.value.length);
+      } catch (refusal) {
+        // The rest may take seconds, in which other bodies need this memory.
+        chunks.length = 0;
+        exchange.growing?.release();
         await this.dropRest(arriving);
-        throw tooLarge(bytesMax, way);
+        throw refusal;
       }
       chunks.push(next.value);
     }
     return chunks.length === 1 ? chunks[0]! : joinBytes(chunks);
+  }
+
+  /**
+   * Awaits the end of a request that `isOpenDelete`, which then counts as one without a body.
+   *
+   * @throws HutchError `bad-request` at the first byte, `body-timeout`; ClientAborted
+   */
+  async expectNone(exchange: RequestContext): Promise<void> {
+    for await (const chunk of this.chunks(exchange)) if (chunk.length > 0) throw unwanted(exchange);
+    exchange.head.isChunked = false;
   }
 
   /** Reads and discards an unwanted body, for a limited time. */
@@ -236,7 +252,7 @@ export class BodyReader {
  * Many clients read the response only after sending their body. If the connection closes earlier,
  * the data in flight makes them lose the response. So the runtime reads and discards the rest (RFC
  * 9112, section 9.6), however large it is; a client that reads meanwhile stops sending. The
- * exceptions are a body that is too slow, and an unstarted one of unknown length.
+ * exceptions are a body that is too slow, and one of unknown length that is unstarted or unwanted.
  */
 export function endsConnection(
   { request, head, pathStart }: RequestContext,
@@ -244,7 +260,12 @@ export function endsConnection(
 ): boolean {
   const { contentLength, isChunked } = head;
   if (status === 408 || pathStart < 0) return contentLength > 0 || isChunked;
-  return isChunked && !request.bodyUsed;
+  return isChunked && (!request.bodyUsed || request.method === "DELETE");
+}
+
+/** Some clients of HTTP/2 end every request with an empty frame, so its head cannot tell whether a body follows. */
+export function isOpenDelete({ head, method }: RequestContext): boolean {
+  return head.isChunked && method === "DELETE";
 }
 
 /**
@@ -276,6 +297,10 @@ async function dropAll(arriving: AsyncIterable<Uint8Array>): Promise<void> {
 export function tooLarge(bytesMax: number, way: string): HutchError {
   const most = `want at most ${bytesMax} bytes${way === "" ? "" : `; ${way}`}`;
   return new HutchError("value-too-large", `Cannot take the body: ${most}`);
+}
+
+export function unwanted({ method }: RequestContext): HutchError {
+  return new HutchError("bad-request", `Cannot take a chunked body with ${method}; send no body`);
 }
 
 function tooMany(): HutchError {

@@ -9,6 +9,7 @@ import { HutchError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { lineBytesMax } from "../../ports/memory-shares.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
+import { GrowingBody, type Room } from "./growing-body.ts";
 import type { RequestContext } from "./request-context.ts";
 
 export const SMALL_BYTES_MAX = 64 * 1024;
@@ -51,8 +52,7 @@ export class BodyRoom {
   /**
    * Runs `task`, which reads the body of the request and is done with it when it settles.
    *
-   * @param bytesMax the size assumed for a body of unknown length
-   * @throws HutchError `overloaded` before anything is read
+   * @throws HutchError `overloaded`
    */
   async within<Result>(
     context: RequestContext,
@@ -64,21 +64,39 @@ export class BodyRoom {
     try {
       return await task();
     } finally {
-      this.release(takenBytes);
+      this.releaseFor(context, takenBytes);
     }
   }
 
   /**
-   * Reserves memory for the request's body. Pass the result to `release` once the body is written.
+   * Reserves memory for the request's body, or lets `BodyReader` do so as one of unknown length arrives. Pass the
+   * result to `releaseFor` once the body is written.
    *
-   * @param bytesMax the size assumed for a body of unknown length
    * @throws HutchError `overloaded`
    */
-  takeFor({ head }: RequestContext, bytesMax: number, copies = COPIES): number {
-    const { contentLength } = head;
+  takeFor(context: RequestContext, bytesMax: number, copies = COPIES): number {
+    const { contentLength } = context.head;
+    if (contentLength < 0 && bytesMax > SMALL_BYTES_MAX)
+      context.growing = new GrowingBody(this.#roomFor(copies), bytesMax);
     // An oversized body is refused before it is read.
-    const bytes = contentLength < 0 ? bytesMax : contentLength > bytesMax ? 0 : contentLength;
-    return this.takeBytes(bytes, "the body", copies);
+    return contentLength > bytesMax ? 0 : this.takeBytes(contentLength, "the body", copies);
+  }
+
+  releaseFor(context: RequestContext, takenBytes: number): void {
+    context.growing?.release();
+    this.release(takenBytes);
+  }
+
+  #roomFor(copies: number): Room {
+    const counted = (bytes: number): number => (bytes <= SMALL_BYTES_MAX ? 0 : bytes * copies);
+    return {
+      grow: (fromBytes, bytes) => {
+        const moreBytes = counted(bytes) - counted(fromBytes);
+        if (moreBytes > 0 && !this.#has(moreBytes)) throw noRoom();
+        this.#takenBytes += moreBytes;
+      },
+      release: (bytes) => this.release(counted(bytes)),
+    };
   }
 
   /**

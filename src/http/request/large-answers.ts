@@ -10,8 +10,8 @@ import type { MemoryPressure } from "../../ports/memory.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { HttpLimits } from "./limits.ts";
 
-/** Smaller ones fit into those buffers. */
-const LARGE_BYTES_MIN = 64 * 1024;
+/** A connection of HTTP/2 can leave 256 responses unread, so even those that fit into its buffers add up. */
+export const LARGE_BYTES_MIN = 16 * 1024;
 const SWEEP_MS = 1000;
 /**
  * Much longer than the interval between checks: the connection keeps it, and proxies expect it to

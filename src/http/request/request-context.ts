@@ -3,6 +3,7 @@ import type { Random } from "../../ports/random.ts";
 import type { WaitPhase } from "../../quorum/operation.ts";
 import { pathEndOf, pathStartOf } from "../text/query.ts";
 import type { AccessRule, Grant } from "../tokens/grant.ts";
+import type { GrowingBody } from "./growing-body.ts";
 import type { Operation } from "./http-counters.ts";
 import { RequestHead } from "./request-head.ts";
 
@@ -52,6 +53,8 @@ export abstract class RequestContext {
   waits: Waits | undefined = undefined;
   /** Its part of the CPU budget, if it has passed `heavy-calls.ts`. */
   hold: BodyObserver | undefined = undefined;
+  /** The memory for its body of unknown length, if it has passed `body-room.ts`. */
+  growing: GrowingBody | undefined = undefined;
 
   constructor(id: string, request: Request, server: Partial<HttpServer> | undefined) {
     this.id = id;
