@@ -126,8 +126,8 @@ export const RUN_COMMANDS: Commands = {
       .command("init <DIR>")
       .summary("write the files for a secured cluster on several machines")
       .description(
-        "Writes a folder for each machine, one with the operator's secrets, and apply.sh, which installs " +
-          "the folders. A later run updates them, also from settings.toml, and keeps all secrets and edits.",
+        "Writes a folder for each machine, the operator's secrets, and apply.sh. " +
+          "A later run updates them from settings.toml, and keeps all secrets and edits.",
       )
       .option(
         "--machines <NAME=ADDRESS,...>",

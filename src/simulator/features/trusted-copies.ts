@@ -20,7 +20,7 @@ export class TrustedCopies {
   readonly #cluster: SimCluster;
   /** Counters, by key. */
   readonly #committed: Map<string, number[]> = new Map();
-  /** By key, the highest counter of a dead version that a replica has dropped. Repair may have spread it uncommitted. */
+  /** By key, the highest dead version that a replica has dropped. Repair may have spread it uncommitted. */
   readonly #collected: Map<string, number> = new Map();
   readonly #found: { readonly atMs: number; readonly violation: Violation }[] = [];
 
