@@ -37,8 +37,51 @@ class HutchError extends Error {
 
 // src/cli/dev/dev-node.ts
 import { resolve } from "node:path";
+
+// src/base/text/spellings.ts
+var SECOND_MS = 1000;
+var MINUTE_MS = 60 * SECOND_MS;
+var HOUR_MS = 60 * MINUTE_MS;
+var DAY_MS = 24 * HOUR_MS;
+var TIME_UNITS = [
+  { ms: 7 * DAY_MS, names: /^(?:w|weeks?)$/i },
+  { ms: DAY_MS, names: /^(?:d|days?)$/i },
+  { ms: HOUR_MS, names: /^(?:h|hrs?|hours?)$/i },
+  { ms: MINUTE_MS, names: /^(?:m|[Mm][Ii][Nn]s?|[Mm]inutes?|MINUTES?)$/ },
+  { ms: SECOND_MS, names: /^(?:s|secs?|seconds?)$/i },
+  { ms: 1, names: /^(?:ms|msecs?|milliseconds?)$/i }
+];
+var TEXT_LENGTH_MAX = 64;
+var TIME_PART = /\s*(\d{1,15}(?:\.\d{1,9})?)\s*([A-Za-z]+)\s*/y;
+function parseDurationMs(text, bareMs) {
+  const trimmed = text.trim();
+  if (trimmed === "0")
+    return 0;
+  if (trimmed.length > TEXT_LENGTH_MAX)
+    return;
+  if (bareMs !== undefined && /^\d{1,15}(?:\.0{1,9})?$/.test(trimmed))
+    return Number(trimmed) * bareMs;
+  let totalMs = 0;
+  let unitBefore = -1;
+  TIME_PART.lastIndex = 0;
+  while (TIME_PART.lastIndex < trimmed.length) {
+    const part = TIME_PART.exec(trimmed);
+    if (part === null)
+      return;
+    const unit = TIME_UNITS.findIndex(({ names }) => names.test(part[2]));
+    if (unit <= unitBefore)
+      return;
+    totalMs += Number(part[1]) * TIME_UNITS[unit].ms;
+    unitBefore = unit;
+  }
+  return unitBefore < 0 ? undefined : Math.round(totalMs);
+}
+
+// src/cli/dev/dev-node.ts
 import { HutchClient } from "./client.js";
 var PORT_MAX = 65535;
+var ADVANCED_YEARS_MAX = 50;
+var YEAR_MS = 365.25 * 24 * 3600 * 1000;
 var shared = globalThis;
 var starts = 0;
 async function runningOr(options, begin) {
@@ -58,7 +101,7 @@ async function runningOr(options, begin) {
       return node;
     });
   const forget = () => name !== undefined && nodes.delete(name);
-  const node = begin(folder).then(async (started) => devNode(await withBuckets(started, buckets), forget));
+  const node = begin(folder).then(async (started) => devNode(await withBuckets(started, buckets), forget, folder !== undefined));
   if (name !== undefined)
     nodes.set(name, node);
   node.catch(forget);
@@ -84,13 +127,33 @@ async function withBuckets(started, buckets) {
     throw error;
   }
 }
-function devNode({ url, redisUrl, stop }, forget) {
+function devNode(started, forget, keepsData) {
+  const { url, redisUrl, stop } = started;
+  let advancedMs = 0;
   let stopped;
   const stopOnce = () => {
     forget();
     return stopped ??= stop();
   };
-  return { url, redisUrl, stop: stopOnce, [Symbol.asyncDispose]: stopOnce };
+  const advanceClock = async (duration) => {
+    if (keepsData)
+      throw new HutchError("bad-config", "Cannot advance the clock of a node with a dataDir: its next start would find data from the future; " + "start a node without one");
+    if (stopped !== undefined)
+      throw new HutchError("unavailable", "Cannot advance the clock: the node has stopped");
+    const ms = advanceMsOf(duration, advancedMs);
+    advancedMs += ms;
+    await started.advanceClock(ms);
+  };
+  return { url, redisUrl, advanceClock, stop: stopOnce, [Symbol.asyncDispose]: stopOnce };
+}
+function advanceMsOf(duration, advancedMs) {
+  const ms = typeof duration === "number" ? 1000 * duration : parseDurationMs(String(duration), 1000);
+  const refusal = (want) => new HutchError("bad-request", `Cannot advance the clock by "${String(duration)}": ${want}`);
+  if (ms === undefined || !(ms >= 0))
+    throw refusal("want a time of 0 or more, such as 90s, 31m or 7d, or a number of seconds");
+  if (advancedMs + ms > ADVANCED_YEARS_MAX * YEAR_MS)
+    throw refusal(`a node advances by at most ${ADVANCED_YEARS_MAX} years in all`);
+  return Math.round(ms);
 }
 
 // src/cli/dev/start-on-node.ts
@@ -109,16 +172,26 @@ async function startChild(dataDir, { port, redisPort }) {
     detached: true
   });
   const ended = once(child, "exit");
-  const lines = createInterface(child.stdout);
-  const line = await Promise.race([once(lines, "line"), ended.then(() => {
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  const nextLine = async () => (await lines.next()).value;
+  child.stdin.on("error", () => {
+    return;
+  });
+  const line = await Promise.race([nextLine(), ended.then(() => {
     return;
   })]);
   if (line === undefined)
     throw new HutchError("unavailable", "Cannot start a node: the lines above say why");
-  const [url = "", redisUrl] = String(line[0]).split(" ");
+  const [url = "", redisUrl] = line.split(" ");
   return {
     url,
     redisUrl,
+    async advanceClock(ms) {
+      child.stdin.write(`${ms}ms
+`);
+      if (await nextLine() === undefined)
+        throw new HutchError("unavailable", "Cannot advance the clock: the node has ended");
+    },
     async stop() {
       child.stdin.end();
       await ended;

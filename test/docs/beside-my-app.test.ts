@@ -75,7 +75,7 @@ testUnless(lacking("npm"))("a node, its address in .env, the program", async () 
 
 test("a test with a node of its own", async () => {
   writeFileSync(join(directory, "drafts.ts"), textWith("hutch/dev"));
-  expect(await run(`"${process.execPath}" drafts.ts`)).toBe("hello\n");
+  expect(await run(`"${process.execPath}" drafts.ts`)).toBe("hello\nundefined\n");
 });
 
 test("in Compose the node answers to the name by which the application asks", async () => {

@@ -39,11 +39,12 @@ beforeAll(async () => {
   for (const [name, content] of files) writeFileSync(join(directory, name), content);
   // Node 20 runs no TypeScript by itself.
   const { outputs } = await Bun.build({
-    entrypoints: [join(directory, "main.ts")],
+    entrypoints: [join(directory, "main.ts"), join(directory, "expiry-tests.ts")],
     target: "node",
     packages: "external",
   });
-  await Bun.write(join(directory, "main.mjs"), outputs[0]!);
+  for (const output of outputs)
+    await Bun.write(join(directory, output.path.replace(/js$/, "mjs")), output);
 });
 afterAll(async () => {
   await node.stop();
@@ -153,6 +154,17 @@ describe.each(Object.entries(COMMANDS))("on %s", (_, command) => {
     await Bun.sleep(1010);
     expect(await (await fetch(shop.url)).text()).toBe("The shop is closed for a moment.");
   });
+});
+
+test.each([
+  ["Bun", [process.execPath, "test", "--timeout=60000", "./expiry-tests.ts"], " 2 pass"],
+  ["Node", ["node", "--test-reporter=tap", "expiry-tests.mjs"], "# pass 2"],
+])("the shop's own tests pass on %s", async (_, command, summary) => {
+  const env = { ...process.env, BUN_BE_BUN: "1" };
+  const child = Bun.spawn(command, { cwd: directory, env, stderr: "pipe" });
+  const output = (await Promise.all([child.stdout.text(), child.stderr.text()])).join("");
+  expect(output).toContain(summary);
+  expect(await child.exited).toBe(0);
 });
 
 test("the rate limit lets a request pass that it cannot count", async () => {

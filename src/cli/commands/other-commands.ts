@@ -61,7 +61,8 @@ export const OTHER_COMMANDS: Commands = {
     program
       .command("dev", { hidden: true })
       .description(
-        "Runs one node until its standard input ends. The first line that it prints has its addresses.",
+        "Runs one node until its standard input ends. The first line that it prints has its addresses. " +
+          "A line of input, such as 31m, advances its clock.",
       )
       .option("--data-dir <DIR>", "data directory; a temporary one unless given")
       .option("--port <PORT>", "HTTP port; a free one unless given", Number)
@@ -115,8 +116,16 @@ export function versionLine(): string {
 
 async function runDev(options: DevOptions): Promise<void> {
   const { start } = await import("../dev/start.ts");
+  const { createInterface } = await import("node:readline");
   const node = await start(options);
   print(node.redisUrl === undefined ? node.url : `${node.url} ${node.redisUrl}`);
-  await Bun.stdin.stream().pipeTo(new WritableStream());
-  await node.stop();
+  try {
+    for await (const line of createInterface(process.stdin)) {
+      if (line.trim() === "") continue;
+      await node.advanceClock(line);
+      print("advanced");
+    }
+  } finally {
+    await node.stop();
+  }
 }

@@ -5,6 +5,7 @@
 
 import { resolve } from "node:path";
 import { HutchError } from "../../base/errors.ts";
+import { parseDurationMs } from "../../base/text/spellings.ts";
 import { HutchClient } from "../../client/index.ts";
 import type { BucketDeclarations } from "../../client/values/types.ts";
 
@@ -24,6 +25,11 @@ export interface DevNode {
   readonly url: string;
   /** For a Redis client, such as `redis://127.0.0.1:6379`, if the node was started with `redisPort`. */
   readonly redisUrl?: string | undefined;
+  /**
+   * Lets time pass for the node, so that values, leases and cache entries age: `31m`, `7d`, or seconds. The clocks of
+   * clients do not move. A node with a `dataDir` refuses it.
+   */
+  advanceClock(duration: number | string): Promise<void>;
   /** Ends the node, and its folder where that was not named; so does `await using`. */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -33,10 +39,14 @@ export interface DevNode {
 export interface Started {
   readonly url: string;
   readonly redisUrl: string | undefined;
+  advanceClock(ms: number): Promise<void>;
   stop(): Promise<void>;
 }
 
 const PORT_MAX = 65_535;
+/** All advances of a node together. A cache holds no expiry beyond `END_MAX` of `cache/cache-entry.ts`. */
+const ADVANCED_YEARS_MAX = 50;
+const YEAR_MS = 365.25 * 24 * 3600 * 1000;
 
 /** Running nodes by their explicit data directory, or by their position in the order of starts. */
 type Running = Map<string, Promise<DevNode>>;
@@ -73,7 +83,7 @@ export async function runningOr(
     });
   const forget = (): unknown => name !== undefined && nodes.delete(name);
   const node = begin(folder).then(async (started) =>
-    devNode(await withBuckets(started, buckets), forget),
+    devNode(await withBuckets(started, buckets), forget, folder !== undefined),
   );
   if (name !== undefined) nodes.set(name, node);
   node.catch(forget);
@@ -111,11 +121,38 @@ async function withBuckets(started: Started, buckets: BucketDeclarations): Promi
   }
 }
 
-function devNode({ url, redisUrl, stop }: Started, forget: () => unknown): DevNode {
+function devNode(started: Started, forget: () => unknown, keepsData: boolean): DevNode {
+  const { url, redisUrl, stop } = started;
+  let advancedMs = 0;
   let stopped: Promise<void> | undefined;
   const stopOnce = (): Promise<void> => {
     forget();
     return (stopped ??= stop());
   };
-  return { url, redisUrl, stop: stopOnce, [Symbol.asyncDispose]: stopOnce };
+  const advanceClock = async (duration: number | string): Promise<void> => {
+    if (keepsData)
+      throw new HutchError(
+        "bad-config",
+        "Cannot advance the clock of a node with a dataDir: its next start would find data from the future; " +
+          "start a node without one",
+      );
+    if (stopped !== undefined)
+      throw new HutchError("unavailable", "Cannot advance the clock: the node has stopped");
+    const ms = advanceMsOf(duration, advancedMs);
+    advancedMs += ms;
+    await started.advanceClock(ms);
+  };
+  return { url, redisUrl, advanceClock, stop: stopOnce, [Symbol.asyncDispose]: stopOnce };
+}
+
+function advanceMsOf(duration: number | string, advancedMs: number): number {
+  const ms =
+    typeof duration === "number" ? 1000 * duration : parseDurationMs(String(duration), 1000);
+  const refusal = (want: string): HutchError =>
+    new HutchError("bad-request", `Cannot advance the clock by "${String(duration)}": ${want}`);
+  if (ms === undefined || !(ms >= 0))
+    throw refusal("want a time of 0 or more, such as 90s, 31m or 7d, or a number of seconds");
+  if (advancedMs + ms > ADVANCED_YEARS_MAX * YEAR_MS)
+    throw refusal(`a node advances by at most ${ADVANCED_YEARS_MAX} years in all`);
+  return Math.round(ms);
 }

@@ -1,6 +1,6 @@
 /**
  * `hutch/dev` on Node, which cannot run a node itself: the program as a child (`hutch dev`). It lives as long as
- * the input that this process holds.
+ * the input that this process holds. Each line of that input advances its clock, and is confirmed by a line of output.
  */
 
 import { spawn } from "node:child_process";
@@ -33,14 +33,22 @@ async function startChild(
     detached: true,
   });
   const ended = once(child, "exit");
-  const lines = createInterface(child.stdout);
-  const line = await Promise.race([once(lines, "line"), ended.then(() => undefined)]);
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  const nextLine = async (): Promise<string | undefined> => (await lines.next()).value;
+  // Only a write to a child that has ended fails, which `advanceClock` reports when the output ends.
+  child.stdin.on("error", () => undefined);
+  const line = await Promise.race([nextLine(), ended.then(() => undefined)]);
   if (line === undefined)
     throw new HutchError("unavailable", "Cannot start a node: the lines above say why");
-  const [url = "", redisUrl] = String(line[0]).split(" ");
+  const [url = "", redisUrl] = line.split(" ");
   return {
     url,
     redisUrl,
+    async advanceClock(ms) {
+      child.stdin.write(`${ms}ms\n`);
+      if ((await nextLine()) === undefined)
+        throw new HutchError("unavailable", "Cannot advance the clock: the node has ended");
+    },
     async stop() {
       child.stdin.end();
       await ended;

@@ -16,6 +16,8 @@ import { withDevelopmentReserve } from "../serve/development-reserve.ts";
 import { Door } from "../serve/door.ts";
 import { withRepairAdvice } from "../serve/repair-advice.ts";
 import { redisClientOf } from "../serve/redis-port.ts";
+import { Advances } from "./advances.ts";
+import { DevClock } from "./dev-clock.ts";
 import { type DevNode, type DevOptions, runningOr, type Started } from "./dev-node.ts";
 
 export type { DevNode, DevOptions } from "./dev-node.ts";
@@ -52,12 +54,17 @@ export function start(options: DevOptions = {}): Promise<DevNode> {
 }
 
 async function startIn(dataDir: string, { port = 0, redisPort }: DevOptions): Promise<Started> {
+  const clock = new DevClock();
+  const advances = new Advances(clock);
   let node: Node;
   let redis: RedisListener | undefined;
   // Clients learn the port from the node, so it has to be known first. A client that knows it
   // already is told to retry until the node is open.
   const door = new Door(SETTINGS.nodeId.default);
-  const server = startHttpServer({ app: door, hostname: HOST, port, logger });
+  const app: Pick<Door, "fetch"> = {
+    fetch: (request, timeouts) => advances.admit(() => door.fetch(request, timeouts)),
+  };
+  const server = startHttpServer({ app, hostname: HOST, port, logger });
   const listen = `${HOST}:${server.port}`;
   try {
     if (redisPort !== undefined)
@@ -70,7 +77,10 @@ async function startIn(dataDir: string, { port = 0, redisPort }: DevOptions): Pr
         accept: (outlet) => redisClientOf(node, outlet),
       });
     const config = withDevelopmentReserve(loadConfig({ flags: { listen }, environment: {} }));
-    node = await startNode(config, () => createBunPorts({ dataDir, logger, server }));
+    node = await startNode(config, () => ({
+      ...createBunPorts({ dataDir, logger, server, clock }),
+      scheduleFlush: (run) => clock.atEndOfTurn(run),
+    }));
   } catch (error) {
     await redis?.stop();
     await server.stop(0);
@@ -80,13 +90,21 @@ async function startIn(dataDir: string, { port = 0, redisPort }: DevOptions): Pr
   return {
     url: `http://${listen}`,
     redisUrl: redis && `redis://${HOST}:${redis.port}`,
+    advanceClock: (ms) => advances.advance(ms, node.inside.cluster),
     async stop() {
-      await redis?.stop(GRACE_MS);
-      await Promise.race([node.drain(), Bun.sleep(GRACE_MS)]);
-      await server.stop(GRACE_MS);
+      // The listeners measure their grace with timers that a test may have faked.
+      await waitAtMost(clock, 2 * GRACE_MS, redis?.stop(GRACE_MS));
+      await waitAtMost(clock, GRACE_MS, node.drain());
+      await waitAtMost(clock, 2 * GRACE_MS, server.stop(GRACE_MS));
       await node.close();
     },
   };
+}
+
+async function waitAtMost(clock: DevClock, ms: number, work?: Promise<void>): Promise<void> {
+  const { promise: waited, resolve } = Promise.withResolvers<void>();
+  const timer = clock.after(ms, resolve);
+  await Promise.race([work, waited]).finally(() => timer.cancel());
 }
 
 /**

@@ -13,6 +13,7 @@ import { addressOf, hasWorkerFiles } from "../../bun/own-files.ts";
 import { BunRandom } from "../../bun/random.ts";
 import { BunWorkers } from "../../bun/workers/workers.ts";
 import type { NodePorts } from "../../node/node-ports.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { Tracer } from "../../ports/tracer.ts";
 import type { PeerPorts } from "../../ports/transport.ts";
@@ -24,6 +25,8 @@ import { thresholdFactorIn } from "../console/threshold-factor.ts";
 export interface BunPortsOptions {
   readonly dataDir: string;
   readonly logger: Logger;
+  /** The machine's unless given. */
+  readonly clock?: Clock;
   /** 0 means the limit of the control group or the machine. */
   readonly memoryLimitBytes?: number;
   /** Bound already; left out for a node that stays alone. */
@@ -37,16 +40,24 @@ export interface BunPortsOptions {
 
 /** Makes the data directory where only its last part is missing; throws `DiskError` where it cannot be used. */
 export function createBunPorts(options: BunPortsOptions): NodePorts {
-  const { dataDir, logger, memoryLimitBytes = 0, peers, server, tracer } = options;
+  const {
+    dataDir,
+    logger,
+    memoryLimitBytes = 0,
+    peers,
+    server,
+    tracer,
+    clock = new BunClock(),
+  } = options;
   const disk = new BunDisk(dataDir);
-  const workers = workersOf(disk, logger);
+  const workers = workersOf(disk, clock, logger);
   const memory = new MemoryGuard(memoryLimitBytes);
   const meter = new BunProcessMeter(VERSION, server);
   return {
     disk,
     workers,
     logger,
-    clock: new BunClock(),
+    clock,
     random: new BunRandom(),
     compression: zstdCompression,
     outbound: new BunOutbound(),
@@ -61,10 +72,10 @@ export function createBunPorts(options: BunPortsOptions): NodePorts {
   };
 }
 
-function workersOf(disk: BunDisk, logger: Logger): Workers {
+function workersOf(disk: BunDisk, clock: Clock, logger: Logger): Workers {
   const jobsModule = addressOf("cli/serve/storage-jobs.ts");
   if (hasWorkerFiles())
     return new BunWorkers({ disk, jobs: storageJobs, jobsModule, jobsExport: "storageJobs" });
   logger.warn("jobs_on_main_thread", { want: "a bundle built with --external hutch" });
-  return new InlineWorkers(storageJobs, { disk, clock: new BunClock() });
+  return new InlineWorkers(storageJobs, { disk, clock });
 }

@@ -76,6 +76,15 @@ export class PauseGuard {
     this.#onPause(gapMs, sleptMs > 0);
   }
 
+  /** Runs `advance`, which moves the clock as a sleep would. That is no stall, because no input has waited. */
+  withoutStall(advance: () => void): void {
+    this.check();
+    const { stallCount, afterStallUntilMs } = this;
+    advance();
+    this.check();
+    [this.stallCount, this.afterStallUntilMs] = [stallCount, afterStallUntilMs];
+  }
+
   /** As of the last check: input may be as old as a stall. */
   get isAfterStall(): boolean {
     return this.#lastBeatMs < this.afterStallUntilMs;

@@ -60,6 +60,12 @@ export class LateWrites {
     return this.#guard?.isAfterStall === true ? this.#guard.stallCount : 0;
   }
 
+  /** Runs `advance`, which moves the clock of a development node, and makes no write wait for it. */
+  withoutStall(advance: () => void): void {
+    if (this.#guard === undefined) advance();
+    else this.#guard.withoutStall(advance);
+  }
+
   /** Settles when the closes that have arrived during a stall are known. */
   async closesSeen(): Promise<void> {
     const { clock } = this.#node;

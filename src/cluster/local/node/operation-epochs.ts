@@ -9,6 +9,10 @@ export class OperationEpochs {
   /** The oldest first; the last one is open. One more for each wait that has not ended. */
   private readonly epochs: Epoch[] = [newEpoch()];
 
+  get isIdle(): boolean {
+    return this.epochs.every(({ count }) => count === 0);
+  }
+
   /** @returns the argument for `leave` */
   enter(): Epoch {
     const epoch = this.epochs.at(-1)!; // one is always open

@@ -14,6 +14,11 @@ export interface DevNode {
 	readonly url: string;
 	/** For a Redis client, such as `redis://127.0.0.1:6379`, if the node was started with `redisPort`. */
 	readonly redisUrl?: string | undefined;
+	/**
+	* Lets time pass for the node, so that values, leases and cache entries age: `31m`, `7d`, or seconds. The clocks of
+	* clients do not move. A node with a `dataDir` refuses it.
+	*/
+	advanceClock(duration: number | string): Promise<void>;
 	/** Ends the node, and its folder where that was not named; so does `await using`. */
 	stop(): Promise<void>;
 	[Symbol.asyncDispose](): Promise<void>;
@@ -22,6 +27,7 @@ export interface DevNode {
 export interface Started {
 	readonly url: string;
 	readonly redisUrl: string | undefined;
+	advanceClock(ms: number): Promise<void>;
 	stop(): Promise<void>;
 }
 /**
