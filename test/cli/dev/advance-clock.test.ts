@@ -101,7 +101,7 @@ describe.each([
     const hear = async (pattern: RegExp) => {
       for (let heard = ""; !pattern.test(heard);) {
         const { value, done } = await reader.read();
-        expect(done).toBe(false);
+        expect(done, heard).toBe(false);
         heard += value;
       }
     };
@@ -111,6 +111,11 @@ describe.each([
       await node.advanceClock(duration);
       await hear(/"expired":true/);
     }
+    // The key is due for collection at once, so the reader may be told to start again instead.
+    await ask(node, "PUT", "events");
+    await hear(/a:k/);
+    await node.advanceClock("7d");
+    await hear(/"expired":true|too-old/);
     await reader.cancel();
   });
 

@@ -330,7 +330,8 @@ class ChangedKeys {
     const hasExpired = eventMs <= dueByMs(this.#node);
     const changedMs = Math.max(newestMs(record), hasExpired ? eventMs : 0);
     if (this.#isMoved?.(key, sequence, changedMs) === true) return undefined;
-    if (changedMs < this.#oldestMs && !this.#mayHaveArrivedLate(key, record)) {
+    // A node that was stopped or asleep announces an expiry late, however old it is.
+    if (!hasExpired && changedMs < this.#oldestMs && !this.#mayHaveArrivedLate(key, record)) {
       if (this.#mayBeImported === undefined)
         return this.#askAndAdd(key.slice(), value.slice(), sequence);
       if (!this.#mayBeImported) return undefined;
