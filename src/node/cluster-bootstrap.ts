@@ -88,6 +88,7 @@ export class ClusterBootstrap implements PeerHandler {
       nameOf,
       isDuplicate: (node, incarnation) =>
         this.#cluster?.membership.duplicates.isDuplicate(node, incarnation) ?? false,
+      isRemoved: (node) => this.#cluster?.layouts.isRemoved(node) ?? false,
       onKnock: (theirs) => this.#cluster?.membership.addresses.noteKnock(theirs),
       isHidden: () => this.#isUnchecked,
       onInbound: () => this.#cluster?.membership.guard.check(),

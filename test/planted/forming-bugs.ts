@@ -95,6 +95,12 @@ export const FORMING: readonly PlantedBug[] = [
     ["cluster/links/far-cluster", "encode(UNNAMED_VERSION)", "encode(VERSIONS.min)"],
   ),
   bugOfTest(
+    "removed-older-member-refused",
+    "The last member of the previous release never learns of its removal.",
+    [VERSION_TESTS, "which exits when it returns"],
+    ["cluster/peers/peer-server", "{ ...ours, versions: VERSIONS } : ours", "ours : ours"],
+  ),
+  bugOfTest(
     "third-cluster-ignored",
     "A linked cluster reports its own version, although an older one lies beyond it.",
     [VERSION_TESTS, "has the lowest version of its clusters"],

@@ -20,7 +20,7 @@ import type {
 } from "../../ports/transport.ts";
 import { FlushTurn } from "./peer-flush.ts";
 import { newPeerTimes } from "./peer-link.ts";
-import { commonVersion, decodeHello, encodeHello, type Hello } from "./peer-protocol.ts";
+import { commonVersion, decodeHello, encodeHello, type Hello, VERSIONS } from "./peer-protocol.ts";
 import {
   BAD_HELLO,
   DUPLICATE_NODE_ID,
@@ -46,6 +46,7 @@ export interface PeerServerOptions extends Pick<
   nameOf?(node: NodeId): string | undefined;
   /** Is another process alive that has this node id? The incarnation tells them apart. */
   isDuplicate?(node: NodeId, incarnation: number): boolean;
+  isRemoved?(node: NodeId): boolean;
   /** Called with the hello of each knock that is accepted. */
   onKnock?(hello: Hello): void;
   /** While this is true every link is refused with 503, so that no other node sees our hello. */
@@ -94,7 +95,7 @@ export class PeerServer {
     if (hello === undefined || refusal !== undefined)
       return this.refuse(refusal ?? BAD_HELLO, hello, from);
     if (hello.purpose === "knock") this.options.onKnock?.(hello);
-    const ours = this.options.hello();
+    const ours = this.#helloFor(hello);
     return {
       kind: "accepted",
       hello: encodeHello(ours),
@@ -102,11 +103,17 @@ export class PeerServer {
     };
   }
 
+  /** The version may have risen with a member's removal. That member may only exchange layouts, to learn of it. */
+  #helloFor({ nodeId }: Hello): Hello {
+    const ours = this.options.hello();
+    return this.options.isRemoved?.(nodeId) === true ? { ...ours, versions: VERSIONS } : ours;
+  }
+
   private refusalFor(theirs: Hello, certified: readonly string[] | undefined): Refusal | undefined {
     if (this.isClosed || this.options.isHidden?.() === true) return NOT_NOW;
     const { nodeId, incarnation } = theirs;
     const refusal =
-      objection(this.options.hello(), theirs) ??
+      objection(this.#helloFor(theirs), theirs) ??
       uncertified(certified, this.options.nameOf?.(nodeId));
     if (refusal !== undefined) return refusal;
     if (this.options.isDuplicate?.(nodeId, incarnation) === true) return DUPLICATE_NODE_ID;

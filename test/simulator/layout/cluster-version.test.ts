@@ -80,7 +80,7 @@ test("the findings name the version, and the members that hold it back", () => {
   expect([report().clusterVersion, holders()]).toEqual([CURRENT.release, undefined]);
 });
 
-test("the version rises when the member that holds it back is removed", () => {
+test("the version rises when the member that holds it back is removed, which exits when it returns", () => {
   const { cluster, at } = besideOlder(["n4"], 4);
   cluster.crash(3);
   cluster.world.run(NOTICE_MS);
@@ -91,6 +91,10 @@ test("the version rises when the member that holds it back is removed", () => {
     () => [0, 1, 2].every((node) => at(node).hasReached(CURRENT.version)),
     NOTICE_MS,
   );
+  cluster.mayEnd.add(3);
+  cluster.restart(3);
+  cluster.waitFor("the removed node exits", () => !cluster.isUp(3), NOTICE_MS);
+  expect(cluster.gone.has(3)).toBe(true);
 });
 
 test("a link of the previous release ends when the version rises", () => {
