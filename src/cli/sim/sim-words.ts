@@ -47,6 +47,7 @@ export const INVARIANTS: Readonly<Record<string, string>> = {
   "causal order": "no client reads a value replaced by a write that the client depends on",
   "damage is not absence": "no request fails from corruption while other replicas exist",
   "no ghosts": "a node that has left the cluster does not run",
+  "up-to-date leader": "a leader that asks for no key has every version that is committed",
   "copies apart": "every partition has its replicas on different nodes",
   "passed over": "a layout change completes beside members that stay down",
   availability: "a layout change alone fails no request",

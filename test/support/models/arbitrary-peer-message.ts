@@ -66,6 +66,7 @@ const writeRequest: fc.Arbitrary<WriteRequest> = fc.record({
   replacesCrdt: fc.boolean(),
   isOnlyForSmall: fc.boolean(),
   isOverQuota: fc.constantFrom(true, undefined as never),
+  needsBucket: fc.constant(false),
   isContextUnused: fc.constant(false),
   consistency,
   timeoutMs: whole,
