@@ -38,7 +38,7 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
     "expiry-as-old-as-its-write",
     "The expiry of a key that was written before gc-delay is not reported.",
     "none",
-    [FEED, "hasExpired ? eventMs : 0", "0"],
+    [FEED, "!hasExpired && changedMs <", "newestMs(record) <"],
   ),
   bug(
     "expiry-lost-to-slow-clock",

@@ -145,7 +145,7 @@ test("a DevNode needs no redisUrl, and a node that was started with a Redis port
   const program = `
     import { type DevNode, start } from "hutch/dev";
     const stop = async () => {};
-    const external: DevNode = { url: "", stop, [Symbol.asyncDispose]: stop };
+    const external: DevNode = { url: "", stop, advanceClock: stop, [Symbol.asyncDispose]: stop };
     export const explicit: DevNode = { ...external, redisUrl: undefined };
     export const inferred: Awaited<ReturnType<typeof start>> = external;
     export const url: string = (await start({ redisPort: 0 })).redisUrl;

@@ -199,7 +199,7 @@ describe.each(["jit", "aot"])("the %s executable", (build) => {
 
   test("runs simulated clusters, in processes of its own too", async () => {
     const directory = emptyDirectory();
-    const short = ["--length", "1s", "--nodes", "3", "--changes", "none"];
+    const short = ["--seed", "1", "--length", "1s", "--nodes", "3", "--changes", "none"];
     const { exitCode, stdout } = await run(
       directory,
       "sim",
