@@ -400,7 +400,9 @@ function wayOut(field: string, found: Field): string {
   if (found.slots.values().some(({ fresh }) => fresh !== undefined))
     return "this change uses it as both, so leave one operation out";
   const step =
-    field === WHOLE_KEY ? "delete the key first" : `add "delete":[${nameOf(field)}] to this change`;
+    field === WHOLE_KEY
+      ? 'write a new one with "replace"'
+      : `add "delete":[${nameOf(field)}] to this change`;
   return `to drop its value and start again, ${step}`;
 }
 

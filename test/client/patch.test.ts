@@ -95,7 +95,7 @@ test("a refusal does not advise `delete` as an operation where that would not he
     "leave one operation out",
   );
   await typed.patch("whole", { increment: 1 });
-  await expect(typed.patch("whole", { add: ["a"] })).rejects.toThrow("delete the key first");
-  await typed.delete("whole");
+  await expect(typed.patch("whole", { add: ["a"] })).rejects.toThrow('with "replace"');
+  await typed.patch("whole", { replace: [] });
   expect(await typed.patch("whole", { add: ["a"] })).toEqual(["a"]);
 });

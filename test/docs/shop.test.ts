@@ -39,7 +39,7 @@ beforeAll(async () => {
   for (const [name, content] of files) writeFileSync(join(directory, name), content);
   // Node 20 runs no TypeScript by itself.
   const { outputs } = await Bun.build({
-    entrypoints: [join(directory, "main.ts"), join(directory, "expiry-tests.ts")],
+    entrypoints: [join(directory, "main.ts"), join(directory, "expiry-checks.ts")],
     target: "node",
     packages: "external",
   });
@@ -157,8 +157,8 @@ describe.each(Object.entries(COMMANDS))("on %s", (_, command) => {
 });
 
 test.each([
-  ["Bun", [process.execPath, "test", "--timeout=60000", "./expiry-tests.ts"], " 2 pass"],
-  ["Node", ["node", "--test-reporter=tap", "expiry-tests.mjs"], "# pass 2"],
+  ["Bun", [process.execPath, "test", "--timeout=60000", "./expiry-checks.ts"], " 2 pass"],
+  ["Node", ["node", "--test-reporter=tap", "expiry-checks.mjs"], "# pass 2"],
 ])("the shop's own tests pass on %s", async (_, command, summary) => {
   const env = { ...process.env, BUN_BE_BUN: "1" };
   const child = Bun.spawn(command, { cwd: directory, env, stderr: "pipe" });
