@@ -40,7 +40,34 @@ async function expectSound(of: ClusterProcess, load: ClusterLoad): Promise<void>
   expect(await unequalKeys(of, load)).toEqual([]);
 }
 
-describe("on one cluster, which each test leaves whole", () => {
+test.each(sliced<("kill" | "stop")[]>(["kill", "stop"], ["kill"]))(
+  "one of five nodes under load (%s): no write refused, none lost, no old read, its hints come, all copies are equal",
+  (how) =>
+    withCluster(
+      ALL.length,
+      async (cluster) => {
+        const load = new ClusterLoad(cluster, { seed: how, bucket: how, through: ALL });
+        await load.fill();
+        const [victim] = await mintersByLoad(cluster, load);
+        const result = await drill({ cluster, load, victims: [victim!], how, awayMs: AWAY_MS });
+        expect(result.hints).toMatch(new RegExp(`^${nameOf(victim!)}: \\d+$`));
+        expect(result.statesOnReturn[0]!.at(-1)).toBe("up");
+        // What was with the node when it was struck, or met it while it came back, may run out of time. Nothing waits for it once it is known to be down.
+        const { seenDownMs } = result;
+        const mayBeLate = ({ atMs, what }: Unusual): boolean =>
+          what.includes(" 504 ") && (atMs < seenDownMs || atMs > seenDownMs + AWAY_MS);
+        const unusual = [...load.unusualWrites, ...load.unusualReads];
+        expect(unusual.filter((each) => !mayBeLate(each))).toEqual([]);
+        expect(unusual.length).toBeLessThanOrEqual(Math.max(LATE_MAX, load.acknowledged / 100));
+        expect(load.acknowledged).toBeGreaterThan(WRITES_MIN);
+        await expectSound(cluster, load);
+      },
+      // Only a node that stands still has to be timed out. A starved one would count as a second fault.
+      { args: how === "stop" ? [...ARGS, ...DEFAULT_TIMEOUTS] : ARGS },
+    ),
+);
+
+describe("with the default timeouts", () => {
   let directory = "";
   let cluster: ClusterProcess;
 
@@ -56,27 +83,6 @@ describe("on one cluster, which each test leaves whole", () => {
     await cluster?.stop();
     rmSync(directory, { recursive: true, force: true });
   });
-
-  test.each(sliced<("kill" | "stop")[]>(["kill", "stop"], ["kill"]))(
-    "one of five nodes under load (%s): no write refused, none lost, no old read, its hints come, all copies are equal",
-    async (how) => {
-      const load = new ClusterLoad(cluster, { seed: how, bucket: how, through: ALL });
-      await load.fill();
-      const [victim] = await mintersByLoad(cluster, load);
-      const result = await drill({ cluster, load, victims: [victim!], how, awayMs: AWAY_MS });
-      expect(result.hints).toMatch(new RegExp(`^${nameOf(victim!)}: \\d+$`));
-      expect(result.statesOnReturn[0]!.at(-1)).toBe("up");
-      // What was with the node when it was struck, or met it while it came back, may run out of time. Nothing waits for it once it is known to be down.
-      const { seenDownMs } = result;
-      const mayBeLate = ({ atMs, what }: Unusual): boolean =>
-        what.includes(" 504 ") && (atMs < seenDownMs || atMs > seenDownMs + AWAY_MS);
-      const unusual = [...load.unusualWrites, ...load.unusualReads];
-      expect(unusual.filter((each) => !mayBeLate(each))).toEqual([]);
-      expect(unusual.length).toBeLessThanOrEqual(Math.max(LATE_MAX, load.acknowledged / 100));
-      expect(load.acknowledged).toBeGreaterThan(WRITES_MIN);
-      await expectSound(cluster, load);
-    },
-  );
 
   test("the first answers of owners that stood still are refusals, never what they knew before", async () => {
     const { owners } = await routeOf(cluster, 0, "demo/k");

@@ -134,7 +134,8 @@ describe("hutch buckets and snapshot", () => {
       ttl: 604_800,
       siblingsMax: 5,
     });
-    expect((await run("buckets", "set", "carts")).exitCode).toBe(64);
+    expect((await run("buckets", "set", "carts")).exitCode).toBe(0);
+    expect(JSON.parse((await run("buckets", "show", "carts", "--json")).stdout).ttl).toBe(604_800);
     expect((await run("buckets", "set", "carts", "--n", "99")).exitCode).toBe(78);
     expect((await run("buckets", "delete", "carts")).exitCode).toBe(64); // nobody to ask
     expect((await run("buckets", "delete", "carts", "--yes")).exitCode).toBe(0);

@@ -60,7 +60,7 @@ test("neither the command nor the nodes that it starts run the preload", async (
 });
 
 test("a question names the address that .env has chosen", async () => {
-  await using node = await start();
+  await using node = await start({ buckets: { carts: {} } });
   writeFileSync(join(home, ".env"), `HUTCH_URL=${node.url}\n`);
   for (const words of ["delete carts --all", "buckets delete carts"]) {
     const { stderr } = await run([HUTCH, ...words.split(" ")]);
