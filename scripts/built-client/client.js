@@ -1627,6 +1627,7 @@ function sleep(platform, ms, signal) {
   let cancel;
   const rung = new Promise((resolve) => {
     cancel = platform.alarm(ms, resolve);
+    globalThis.hutchPaused?.(ms, resolve);
   });
   return unlessAborted(rung, signal).finally(cancel);
 }
@@ -2411,7 +2412,7 @@ class Lease {
   }
   static async take(target, platform, key, { ttl = TTL_DEFAULT, wait = 0, ...options }) {
     const ttlMs = msOf(ttl);
-    const untilMs = platform.nowMs() + waitMsOf(wait);
+    let untilMs = platform.nowMs() + waitMsOf(wait);
     const write = { ...options, ...STRONG, ttl, ifNoneMatch: "*" };
     let pending;
     for (let takeCount = 0;takeCount < TAKES_MAX; ) {
@@ -2437,7 +2438,9 @@ class Lease {
         takeCount = 0;
       }
       const pauseMs = CHECK_MS * (0.5 + platform.random());
-      await sleep(platform, Math.min(untilMs - platform.nowMs(), pauseMs), options.signal);
+      const leftMs = untilMs - platform.nowMs();
+      await sleep(platform, Math.min(leftMs, pauseMs), options.signal);
+      untilMs = Math.min(untilMs, platform.nowMs() + leftMs - pauseMs);
     }
     throw new RequestError("lease-lost", `Cannot take the lease "${key}": each response came when it had nearly expired; use a longer ttl`, { retry: "safe" });
   }

@@ -79,6 +79,33 @@ function parseDurationMs(text, bareMs) {
 
 // src/cli/dev/dev-node.ts
 import { HutchClient } from "./client.js";
+
+// src/cli/dev/real-timer.ts
+function areTimersFake() {
+  return "clock" in setTimeout;
+}
+var LEG_MS_MAX = 2 ** 31 - 1;
+function realTimer(delayMs, ring) {
+  const legMs = Math.min(Math.max(1, Math.ceil(delayMs)), LEG_MS_MAX);
+  if (!areTimersFake()) {
+    const [handle, clear] = [setTimeout(ring, legMs), clearTimeout];
+    return { cancel: () => clear(handle) };
+  }
+  const cell = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  let isCancelled = false;
+  Promise.resolve(Atomics.waitAsync(cell, 0, 0, legMs).value).then(() => {
+    if (!isCancelled)
+      ring();
+  });
+  return {
+    cancel() {
+      isCancelled = true;
+      Atomics.notify(cell, 0);
+    }
+  };
+}
+
+// src/cli/dev/dev-node.ts
 var PORT_MAX = 65535;
 var ADVANCED_YEARS_MAX = 50;
 var YEAR_MS = 365.25 * 24 * 3600 * 1000;
@@ -88,6 +115,7 @@ async function runningOr(options, begin) {
   const { dataDir, buckets = {} } = options;
   checkPort("port", options.port);
   checkPort("redisPort", options.redisPort);
+  shared.hutchPaused = endInRealTime;
   const folder = dataDir === undefined ? undefined : resolve(dataDir);
   const isHot = process.execArgv.includes("--hot");
   const name = folder ?? (isHot ? `start ${starts++}` : undefined);
@@ -106,6 +134,10 @@ async function runningOr(options, begin) {
     nodes.set(name, node);
   node.catch(forget);
   return node;
+}
+function endInRealTime(ms, end) {
+  if (areTimersFake())
+    realTimer(ms, end);
 }
 function checkPort(name, port) {
   if (port === undefined || Number.isInteger(port) && port >= 0 && port <= PORT_MAX)

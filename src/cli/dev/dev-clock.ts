@@ -5,13 +5,14 @@
  * does not. Values therefore age, while the deadlines of calls and the idle times of connections stay as they are.
  *
  * The fakes of `bun:test` reach `Date`, `performance`, `process.hrtime` and, on Bun 1.4, every reference to
- * `setTimeout`. They reach neither the date of a new `File` nor the timeout of `Atomics.waitAsync`.
+ * `setTimeout`. They do not reach the date of a new `File`.
  */
 import { setImmediate } from "node:timers";
 import { assert } from "../../base/assert.ts";
 import { BunClock } from "../../bun/clock/clock.ts";
 import { machineSleepMeter, type SleepMeter } from "../../bun/clock/sleep-meter.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
+import { areTimersFake, realTimer } from "./real-timer.ts";
 
 export class DevClock implements Clock {
   readonly #machine = new BunClock();
@@ -76,32 +77,4 @@ export class DevClock implements Clock {
 
 function realWallMs(): number {
   return new File([], "").lastModified;
-}
-
-/** Bun and `@sinonjs/fake-timers` both leave this mark. */
-function areTimersFake(): boolean {
-  return "clock" in setTimeout;
-}
-
-/** `setTimeout` takes a signed 32-bit count of milliseconds. */
-const LEG_MS_MAX = 2 ** 31 - 1;
-
-/** It may ring early. */
-function realTimer(delayMs: number, ring: () => void): Timer {
-  const legMs = Math.min(Math.max(1, Math.ceil(delayMs)), LEG_MS_MAX);
-  if (!areTimersFake()) {
-    const [handle, clear] = [setTimeout(ring, legMs), clearTimeout];
-    return { cancel: () => clear(handle) };
-  }
-  const cell = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-  let isCancelled = false;
-  void Promise.resolve(Atomics.waitAsync(cell, 0, 0, legMs).value).then(() => {
-    if (!isCancelled) ring();
-  });
-  return {
-    cancel() {
-      isCancelled = true;
-      Atomics.notify(cell, 0);
-    },
-  };
 }

@@ -7,7 +7,9 @@ import { resolve } from "node:path";
 import { HutchError } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/text/spellings.ts";
 import { HutchClient } from "../../client/index.ts";
+import type { PauseWatcher } from "../../client/platform/platform.ts";
 import type { BucketDeclarations } from "../../client/values/types.ts";
+import { areTimersFake, realTimer } from "./real-timer.ts";
 
 export interface DevOptions {
   /** Where your data is kept. Without it they go away with the node. */
@@ -52,7 +54,7 @@ const YEAR_MS = 365.25 * 24 * 3600 * 1000;
 type Running = Map<string, Promise<DevNode>>;
 
 /** Reloaded modules share no other state with their earlier instances. */
-const shared = globalThis as { hutchDevNodes?: Running };
+const shared = globalThis as { hutchDevNodes?: Running } & PauseWatcher;
 
 /** Counts from the beginning when `bun --hot` loads this anew, with all other modules. */
 let starts = 0;
@@ -69,6 +71,7 @@ export async function runningOr(
   const { dataDir, buckets = {} } = options;
   checkPort("port", options.port);
   checkPort("redisPort", options.redisPort);
+  shared.hutchPaused = endInRealTime;
   const folder = dataDir === undefined ? undefined : resolve(dataDir);
   const isHot = process.execArgv.includes("--hot");
   const name = folder ?? (isHot ? `start ${starts++}` : undefined);
@@ -88,6 +91,10 @@ export async function runningOr(
   if (name !== undefined) nodes.set(name, node);
   node.catch(forget);
   return node;
+}
+
+function endInRealTime(ms: number, end: () => void): void {
+  if (areTimersFake()) realTimer(ms, end);
 }
 
 function checkPort(name: string, port: number | undefined): void {

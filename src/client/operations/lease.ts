@@ -118,7 +118,7 @@ export class Lease {
     { ttl = TTL_DEFAULT, wait = 0, ...options }: LeaseOptions,
   ): Promise<Lease | undefined> {
     const ttlMs = msOf(ttl);
-    const untilMs = platform.nowMs() + waitMsOf(wait);
+    let untilMs = platform.nowMs() + waitMsOf(wait);
     const write = { ...options, ...STRONG, ttl, ifNoneMatch: "*" };
     let pending: PendingWrite | undefined;
     for (let takeCount = 0; takeCount < TAKES_MAX;) {
@@ -144,7 +144,10 @@ export class Lease {
         takeCount = 0;
       }
       const pauseMs = CHECK_MS * (0.5 + platform.random());
-      await sleep(platform, Math.min(untilMs - platform.nowMs(), pauseMs), options.signal);
+      const leftMs = untilMs - platform.nowMs();
+      await sleep(platform, Math.min(leftMs, pauseMs), options.signal);
+      // A pause counts even if the clock stands still, as a test's may.
+      untilMs = Math.min(untilMs, platform.nowMs() + leftMs - pauseMs);
     }
     throw new RequestError(
       "lease-lost",

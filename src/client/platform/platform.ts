@@ -103,6 +103,11 @@ export function unlessAborted<Result>(
   });
 }
 
+/** `hutch/dev` ends the pauses of clients in real time, because the fake timers of a test never would. */
+export interface PauseWatcher {
+  hutchPaused?: (ms: number, end: () => void) => void;
+}
+
 /** Waits; rejects with the reason of `signal` where that aborts first. */
 export function sleep(
   platform: Platform,
@@ -112,6 +117,7 @@ export function sleep(
   let cancel!: () => void;
   const rung = new Promise<void>((resolve) => {
     cancel = platform.alarm(ms, resolve);
+    (globalThis as PauseWatcher).hutchPaused?.(ms, resolve);
   });
   return unlessAborted(rung, signal).finally(cancel);
 }

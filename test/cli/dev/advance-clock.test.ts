@@ -173,3 +173,46 @@ describe.each([
     expect((await fetch(`${node.url}/v1/watch/drafts`)).status).toBe(200);
   });
 });
+
+describe.each([
+  ["in this process", startHere],
+  ["as a child", startChild],
+])("under fake timers, the clients of a node %s", (_, start) => {
+  afterEach(() => void jest.useRealTimers());
+  const clientOf = (node: DevNode) => new HutchClient({ urls: [node.url] });
+
+  test("retry their conflicts, and poll a deletion", async () => {
+    jest.useFakeTimers();
+    await using node = await start({ buckets });
+    const increment = () =>
+      clientOf(node)
+        .bucket<number>("strong")
+        .update("k", (count) => (count ?? 0) + 1);
+    await Promise.all(Array.from({ length: 4 }, increment));
+    const strong = clientOf(node).bucket("strong");
+    expect(await strong.get("k")).toBe(4);
+    await (await strong.deletePrefix("k")).done();
+    expect(await strong.get("k")).toBeUndefined();
+  });
+
+  test("wait for a lease until it is free, or until their time is up", async () => {
+    jest.useFakeTimers();
+    await using node = await start({ buckets });
+    const lease = (wait: string) =>
+      clientOf(node).bucket("strong").lease("report", { ttl: "10m", wait });
+    await using first = await lease("1s");
+    expect(await lease("300ms")).toBeUndefined();
+    const waiting = lease("1h");
+    await node.advanceClock("11m");
+    await using second = await waiting;
+    expect(second!.fencingToken).toBeGreaterThan(first!.fencingToken);
+  });
+
+  test("give up after the node has stopped", async () => {
+    jest.useFakeTimers();
+    const node = await start();
+    await node.stop();
+    const drafts = clientOf(node).bucket("drafts");
+    await expect(drafts.get("1", { timeoutMs: 300 })).rejects.toThrow("Cannot reach a node");
+  });
+});

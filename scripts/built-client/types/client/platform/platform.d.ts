@@ -59,6 +59,10 @@ type AbortListener = (reason: unknown) => void;
 export declare function whenAborted(signal: AbortSignal | undefined, listener: AbortListener): () => void;
 /** Settles as `work` does, but rejects with the reason of `signal` where that aborts first. */
 export declare function unlessAborted<Result>(work: Promise<Result>, signal: AbortSignal | undefined): Promise<Result>;
+/** `hutch/dev` ends the pauses of clients in real time, because the fake timers of a test never would. */
+export interface PauseWatcher {
+	hutchPaused?: (ms: number, end: () => void) => void;
+}
 /** Waits; rejects with the reason of `signal` where that aborts first. */
 export declare function sleep(platform: Platform, ms: number, signal: AbortSignal | undefined): Promise<void>;
 export {};
