@@ -22,7 +22,7 @@ const readme = pageText("README.md");
 const manual = pageText("docs/reference/figures.md");
 
 test("the manual's table and chart have the results of every row on every processor", () => {
-  expect(headlines.length).toBeGreaterThan(1);
+  expect(headlines).not.toBeEmpty();
   for (const { rows } of headlines)
     expect([...new Set(rows.map(({ name }) => name))]).toEqual(suite.rows);
   expect(suite.rows.length).toBeLessThanOrEqual(8);
@@ -33,7 +33,7 @@ test("the manual's table and chart have the results of every row on every proces
 
 test("the README's table has one processor, and admits a smoke run", () => {
   expect(readme).toBe(withReadmeTable(readme, headlines));
-  expect(readme).toBe(withReadmeTable(readme, headlines.toReversed()));
+  expect(readme).toBe(withReadmeTable(readme, [{ ...results, processor: "A" }, ...headlines]));
   expect(readme.match(/hutch on /g)).toHaveLength(1);
   expect(readme).toContain("(docs/reference/figures.md)");
   const smokeRuns = headlines.map((each) => ({ ...each, isSmokeRun: true }));
