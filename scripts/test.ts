@@ -14,6 +14,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import type { Build } from "../src/base/build.ts";
+import { machineMemory } from "../src/bun/memory/memory-guard.ts";
 import { RUNTIME_SETTINGS } from "../src/cli/serve/runtime-settings.ts";
 import { buildExecutable } from "./builds/build-executable.ts";
 import { type Batch, batchesOf } from "./test-run/batches.ts";
@@ -85,7 +86,7 @@ const remark = `These were ${files.length} files. \`.ci/run\` adds the other ${a
 const outcome = await runTests({
   directory: ROOT,
   batches,
-  lanes: Number(values.jobs ?? laneCount(availableParallelism(), batches)),
+  lanes: Number(values.jobs ?? laneCount(availableParallelism(), machineMemory(), batches)),
   hasChecks: values.tier === "quick" || values.tier === "all",
   isMeasured: values.measure,
   skips: skipPolicy(),

@@ -100,9 +100,16 @@ test("a process that fails although its report has no failure counts as one", ()
 });
 
 test("each core takes a virtual batch, and half of them a real one: at least two, and at most eight", () => {
-  const lanesOf = (kind) => [1, 2, 5, 6, 16, 64].map((cores) => laneCount(cores, [{ kind }]));
+  const lanesOf = (kind) =>
+    [1, 2, 5, 6, 16, 64].map((cores) => laneCount(cores, Infinity, [{ kind }]));
   expect(lanesOf("virtual")).toEqual([1, 2, 5, 6, 16, 64]);
   expect(lanesOf("computing")).toEqual([2, 2, 2, 3, 8, 8]);
+});
+
+test("a machine with many cores runs only the batches that fit into its memory, and at least two", () => {
+  const lanesOf = (kind) => [2, 8, 16, 64].map((gib) => laneCount(16, gib * 1024 ** 3, [{ kind }]));
+  expect(lanesOf("virtual")).toEqual([2, 2, 5, 16]);
+  expect(lanesOf("computing")).toEqual([2, 2, 5, 8]);
 });
 
 test("the nightly run calls scripts that exist, and every drill among them", () => {

@@ -17,6 +17,8 @@ import { isExcused, refusal, type SkipPolicy } from "../../test/harness/excuses.
 const LANES_MIN = 2;
 /** The lanes divide one range of ports, and each needs enough of them for a cluster. */
 const LANES_MAX = 8;
+/** A virtual batch mostly takes 1 to 2 GiB, and up to 4. */
+const LANE_BYTES = 3 * 1024 ** 3;
 /** For each batch. */
 const ERROR_LINES_MAX = 6;
 
@@ -47,9 +49,10 @@ export interface Outcome {
 }
 
 /** A virtual batch takes one core. A real one may start a whole cluster, which takes two. */
-export function laneCount(cores: number, batches: readonly Batch[]): number {
-  if (batches.every(({ kind }) => kind === "virtual")) return cores;
-  return Math.min(LANES_MAX, Math.max(LANES_MIN, Math.floor(cores / 2)));
+export function laneCount(cores: number, memoryBytes: number, batches: readonly Batch[]): number {
+  const fitting = Math.max(LANES_MIN, Math.floor(memoryBytes / LANE_BYTES));
+  if (batches.every(({ kind }) => kind === "virtual")) return Math.min(fitting, cores);
+  return Math.min(fitting, LANES_MAX, Math.max(LANES_MIN, Math.floor(cores / 2)));
 }
 
 export async function runTests(run: TestRun): Promise<Outcome> {
