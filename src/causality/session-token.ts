@@ -10,11 +10,10 @@
  *     varint
  *   | marker u8 = 0x53 | SipHash-2-4, 8 bytes
  *
- * For a key with one value, the token keeps its dot. A replica whose vector covers that dot has merged a state that
- * held it, and thus everything that it superseded. For a key with siblings, the token keeps the version vector. The
- * context of a sibling's writer has single dots, and a coordinator that is cut off may apply it without knowing them.
- * Beyond 64 keys, the oldest key is dropped and the floor is raised to its newest dot. Reads of unlisted keys then need
- * a quorum of primary replicas.
+ * The token keeps the version vector of each key. The dots of its values would not do, because they do not imply what is
+ * superseded: a node drops duplicates and earlier values without a new dot, and a coordinator that is cut off may apply
+ * a context without knowing its single dots. Beyond 64 keys or 192 dots, the oldest keys are dropped and the floor is
+ * raised to their newest dot. Reads of unlisted keys then need a quorum of primary replicas.
  */
 import { ByteReader, DecodeError, readU32 } from "../base/encoding/byte-reader.ts";
 import { ByteWriter } from "../base/encoding/byte-writer.ts";
@@ -23,11 +22,13 @@ import { attempt, HutchError } from "../base/errors.ts";
 import { type Actor, readActor, writeActor } from "./actor.ts";
 import type { ContextEntry } from "./causal-context.ts";
 import { MAC_BYTES, isSealed, seal } from "./mac.ts";
-import { type Siblings, valueCount } from "./siblings.ts";
+import type { Siblings } from "./siblings.ts";
 
 export const SESSION_KEYS_MAX = 64;
 /** The maximum number of dots for one key. A key with more concurrent actors is dropped, and raises the floor. */
 export const SESSION_DOTS_MAX = 16;
+/** Of all keys, so that a token fits into a header line of 8 KiB. */
+const TOKEN_DOTS_MAX = 192;
 const SESSION_TOKEN_CHARACTERS_MAX = 64 * 1024;
 const VERSION = 1;
 const NEW_SESSION = "new";
@@ -89,17 +90,25 @@ export function remember<P>(
 ): Session {
   const before = seenOf(session, key)?.dots ?? [];
   const dots = [...newestDots(state), ...before.filter((dot) => !isKnown(state, dot))];
-  if (valueCount(state) > 1 && dots.length < SESSION_DOTS_MAX)
+  if (dots.length < SESSION_DOTS_MAX)
     dots.push(...supersededDots(state, outlivedHlc).slice(0, SESSION_DOTS_MAX - dots.length));
   const others = session.keys.filter((seen) => !isSameKey(seen, key));
   if (dots.length === 0) return session;
   const { hashLow, hashHigh } = key;
   const keys = dots.length > SESSION_DOTS_MAX ? others : [{ hashLow, hashHigh, dots }, ...others];
-  const forgotten = keys.slice(SESSION_KEYS_MAX).flatMap((seen) => seen.dots);
+  const keptCount = fittingCount(keys);
+  const forgotten = keys.slice(keptCount).flatMap((seen) => seen.dots);
   if (dots.length > SESSION_DOTS_MAX) forgotten.push(...dots);
   // Counters are clock readings, so the greatest one approximates the time at which the key was seen.
   const floorHlc = forgotten.reduce((floor, dot) => Math.max(floor, dot.counter), session.floorHlc);
-  return { floorHlc, keys: keys.slice(0, SESSION_KEYS_MAX) };
+  return { floorHlc, keys: keys.slice(0, keptCount) };
+}
+
+/** How many of the first keys a token has room for. */
+function fittingCount(keys: readonly SessionKey[]): number {
+  let dotCount = 0;
+  const firstOver = keys.findIndex(({ dots }) => (dotCount += dots.length) > TOKEN_DOTS_MAX);
+  return Math.min(SESSION_KEYS_MAX, firstOver === -1 ? keys.length : firstOver);
 }
 
 /** The vector's entries of the actors that have a value. */

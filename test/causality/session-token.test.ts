@@ -74,7 +74,7 @@ test("`new` is the empty session; everything not made here is bad-session", () =
   );
 });
 
-test("entries without values are kept only beside siblings, and cost no key its place", () => {
+test("entries without values are kept until they are outlived, and cost no key its place", () => {
   const superseded = Array.from({ length: 30 }, (_, at) => ({
     actor: joinActor("0000000000000001", at + 1),
     counterMax: at + 1,
@@ -85,7 +85,30 @@ test("entries without values are kept only beside siblings, and cost no key its 
     seenOf(remember(EMPTY_SESSION, key(1), state, outlivedHlc), key(1)).dots.map(
       (dot) => dot.counter,
     );
-  expect(countersOf(single, 0)).toEqual([100]);
+  expect(countersOf(single, 31)).toEqual([100]);
+  expect(countersOf(single, 29)).toEqual([100, 30, 29]);
   expect(countersOf(append(single, ME, 101, "w"), 29)).toEqual([101, 30, 29]);
   expect(countersOf(append(single, ME, 101, "w"), 0)).toHaveLength(16);
+});
+
+test.each([
+  [3, 64],
+  [4, 48],
+  [16, 12],
+])("with %d actors for each key, a token keeps %d keys within 8,000 characters", (actors, kept) => {
+  const counterOf = (n: number) => 2 ** 52 + n;
+  let session: Session = EMPTY_SESSION;
+  for (let n = 1; n <= 1000; n++) {
+    const superseded = Array.from({ length: actors - 1 }, (_, at) => ({
+      actor: joinActor(`${n}`.padStart(16, "0"), 2 ** 31 + at),
+      counterMax: counterOf(0),
+      values: [],
+    }));
+    const writer = joinActor(`${n}`.padStart(16, "f"), 2 ** 31);
+    session = remember(session, key(n), append(superseded, writer, counterOf(n), "v"));
+  }
+  expect(session.keys).toHaveLength(kept);
+  expect(session.floorHlc).toBe(counterOf(1000 - kept));
+  expect(tokens.encode(session).length).toBeLessThan(8000);
+  expect(tokens.decode(tokens.encode(session))).toEqual(session);
 });

@@ -23,7 +23,17 @@ export const HIDDEN_RESULT_BUGS: readonly PlantedBug[] = [
     "session-forgets-replaced-actor",
     "A session forgets an actor all of whose siblings are replaced.",
     [SESSIONS, "a session does not read from a replica that has missed a deleted version"],
-    ["causality/session-token", "valueCount(state) > 1", "false"],
+    ["causality/session-token", "if (dots.length < SESSION_DOTS_MAX)", "if (false)"],
+  ),
+  bugOfTest(
+    "session-trusts-single-dot",
+    "A session keeps only the dot of a key with one value.",
+    [SESSIONS, "the context of a session does not go back"],
+    [
+      "causality/session-token",
+      "if (dots.length < SESSION_DOTS_MAX)",
+      "if (state.flatMap(({ values }) => values).length > 1)",
+    ],
   ),
   bugOfTest(
     "expiry-uncovers-older-value",

@@ -1,4 +1,4 @@
-/** A coordinator that is cut off applies the vector of a context, but cannot apply single dots that it lacks. */
+/** A replica can cover the dots of all values that a session has read, and still lack versions that they superseded. */
 import { expect, test } from "bun:test";
 import { ScriptedCluster, codeOf } from "../../../support/scripted-cluster.ts";
 
@@ -29,3 +29,23 @@ test.each(["stays", "is replaced"])(
     ]);
   },
 );
+
+test("the context of a session does not go back behind a value that a blind put has dropped", () => {
+  const cluster = new ScriptedCluster(3);
+  const [first, second, cutOff] = cluster.walk("k");
+  cluster.partition([first, second], [cutOff]);
+  second.mintAlone("k", "earlier");
+  cluster.pass(100);
+  first.put("k", "later");
+  // Only the first offer arrives, which knows nothing of the earlier value.
+  const firstOffer = first.recordOf("k").filter(({ values }) => values.length > 0);
+  const { buckets, data } = cutOff.local;
+  const place = buckets.placeOf(buckets.get("demo"), new TextEncoder().encode("k"));
+  cluster.run(Promise.resolve(data.replica.merge(place, firstOffer)));
+  const level = "ONE";
+  const { session, context } = first.get("k", { level, session: "new" });
+  expect(codeOf(() => cutOff.get("k", { level, session }))).toBe("session-unsatisfied");
+  cluster.heal();
+  cluster.serving(first, second, cutOff);
+  expect(cutOff.get("k", { level, session }).context).toEqual(context);
+});
