@@ -10,7 +10,7 @@
  *     varint
  *   | marker u8 = 0x53 | SipHash-2-4, 8 bytes
  *
- * The token keeps the version vector of each key. The dots of its values would not do, because they do not imply what is
+ * The token keeps the version vector of each key. The dots of its values would not do, as they do not imply what is
  * superseded: a node drops duplicates and earlier values without a new dot, and a coordinator that is cut off may apply
  * a context without knowing its single dots. Beyond 64 keys or 192 dots, the oldest keys are dropped and the floor is
  * raised to their newest dot. Reads of unlisted keys then need a quorum of primary replicas.

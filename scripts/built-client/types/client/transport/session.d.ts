@@ -11,7 +11,7 @@
 *   many lanes  a token for each group of keys: the guarantees of a session are per key, and a key is always
 *               in the same lane; requests for keys of different lanes run concurrently
 *
-* Nothing is ever evicted: the lanes are fixed, and a token holds 64 keys exactly and the rest by
+* Nothing is ever evicted: the lanes are fixed, and a token holds up to 64 keys and the rest by
 * its floor.
 */
 import { CallQueue } from "./call-queue.js";
